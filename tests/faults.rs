@@ -428,3 +428,17 @@ fn containers_that_never_listen_hold_their_rollout_up_and_come_to_serve_once_the
     assert!(listens.len() >= 3 && listens.iter().all(|at| *at > repaired(&trace)), "{listens:?}");
     assert!(times(&trace, |fact| matches!(fact, Fact::PodRestarted { .. })).is_empty(), "it has no liveness probe");
 }
+
+/// The node controller marks 20 pods a second, and goes on when the node is back. Source: kubelet
+/// `pkg/kubelet/status/status_manager.go`, `needsReconcile`.
+#[test]
+fn pods_that_are_marked_when_their_kubelet_is_back_already_become_ready_again() {
+    let many = "[app.many]\nreplicas = 1500\ncpu = \"1m\"\nmemory = \"1Mi\"\n";
+    let more =
+        many.to_owned() + &fault("kubelet-start-failure", "target = \"workers-1\"\nat = \"1m\"\nlasting = \"47s\"");
+    let plan = plan_with("none", &more, &["node_pool[0].max_pods=600", "limits.horizon='10m'"]);
+    let (_, trace) = outcome(&plan, 1);
+    let turned = |to: bool| times(&trace, |fact| matches!(fact, Fact::PodReady { ready, .. } if *ready == to));
+    assert!(turned(false).last().is_some_and(|last| *last > repaired(&trace) + 10.0), "{:?}", turned(false).last());
+    assert_eq!(turned(true).len(), turned(false).len());
+}

@@ -24,7 +24,27 @@ impl World {
             self.store.evicts_as(&Behaviour::of(version));
         }
         let result = self.commit(&change);
+        if result.is_ok() {
+            self.contradicts(request, &change);
+        }
         self.api.applied(request, result, &mut ctx!(self));
+    }
+
+    /// A kubelet's watch is spared the statuses that it wrote itself. It hears when the node controller says otherwise,
+    /// whose writes wait for their turn, and may come when the kubelet is back already.
+    fn contradicts(&mut self, request: RequestId, change: &Change) {
+        let (node, pod) = match *change {
+            Change::PodStatus { pod, ready: false, .. } => (self.store.pods().now(pod).node, Some(pod)),
+            Change::NodeStatus { node, ready: NodeReady::Unknown } => (Some(node), None),
+            _ => return,
+        };
+        let Some(kubelet) = node.map(|node| self.kubelet_clients[node]) else { return };
+        // Where leases are asked about, it hears all of its pods anyway.
+        let hears_anyway = pod.is_some() && self.spec.asks_about_leases();
+        if !hears_anyway && self.api.sender(request) != Some(kubelet) {
+            pod.into_iter().for_each(|pod| self.kubelets.expect_no_echo_of(pod));
+            self.api.resume_watch(kubelet, &mut ctx!(self));
+        }
     }
 
     /// Applies a change to the store at this instant; everyone who follows it will hear.

@@ -111,19 +111,20 @@ impl Api {
         }
         let [manager, scheduling] = self.followers.leading;
         let kubelet = kubelet.and_then(|node| self.followers.kubelets.get(node).copied().flatten());
-        for client in [manager.filter(|_| controllers), scheduling.filter(|_| scheduler), kubelet] {
+        for client in [manager.filter(|_| controllers), scheduling.filter(|_| scheduler), kubelet].into_iter().flatten()
+        {
             self.deliver(client, revision, false, ctx);
         }
         if proxies {
             for index in 0..self.followers.proxies.len() {
                 let client = self.followers.proxies[index];
-                self.deliver(Some(client), revision, at_work(client), ctx);
+                self.deliver(client, revision, at_work(client), ctx);
             }
         }
     }
 
-    /// A watch stands again: it hears all it has missed.
-    pub(super) fn resume_watch(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
+    /// A watch hears all that it has missed, or was spared.
+    pub(crate) fn resume_watch(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let follows = match self.clients[client].kind {
             ClientKind::Kubelet(_) | ClientKind::Proxy(_) | ClientKind::Router(..) => true,
             ClientKind::Elected(component, _) => self.followers.leading[component as usize] == Some(client),
@@ -133,12 +134,11 @@ impl Api {
         let coming = self.followers.coming.get(&client).into_iter().flatten();
         let arrived = coming.take_while(|(at, _)| *at <= ctx.now).last().map(|(_, revision)| *revision);
         if follows && ctx.cursor(client).max(arrived.unwrap_or_default()) < revision {
-            self.deliver(Some(client), revision, false, ctx);
+            self.deliver(client, revision, false, ctx);
         }
     }
 
-    fn deliver(&mut self, client: Option<ClientId>, revision: Revision, at_work: bool, ctx: &mut Ctx<'_>) {
-        let Some(client) = client else { return };
+    fn deliver(&mut self, client: ClientId, revision: Revision, at_work: bool, ctx: &mut Ctx<'_>) {
         let who = &self.clients[client];
         let Link::To(master) = who.link else { return };
         if !who.running {

@@ -6,7 +6,7 @@ use super::request::Pending;
 use super::server::{ETCD_CHECK_TIMEOUT, Room, START_GIVES_UP, Server, Stage};
 use super::{Api, ApiEvent, ApiNotice, skew};
 use crate::base::{Span, Time, Version};
-use crate::world::ids::{MasterId, NodeId, RequestId};
+use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
 use crate::world::messages::disturbance::Signal;
 use crate::world::messages::effects::{Ctx, Notice, Outcome, Reply, Request};
 use crate::world::messages::event::Event;
@@ -141,11 +141,19 @@ impl Api {
         Some((pending.server, pending.change.clone()))
     }
 
+    /// Who sent a request that is under way.
+    pub(crate) fn sender(&mut self, id: RequestId) -> Option<ClientId> {
+        self.requests.get_mut(id).map(|pending| pending.client)
+    }
+
     /// The store has applied a committed change, or refused it: the client hears.
     pub fn applied(&mut self, id: RequestId, result: Outcome, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.remove(id) else { return };
         if pending.taken {
             self.release(pending.server, ctx);
+        }
+        if result.is_ok() && !matches!(pending.reply, Reply::Always(_)) {
+            return;
         }
         let back = ctx.now + self.one_way(pending.client, ctx);
         Self::answer(pending.reply, result, back, ctx);

@@ -365,12 +365,17 @@ impl Kubelets {
 
     /// The watch that would have brought back what was posted last is over: what is heard from now on is how it stands.
     fn expect_no_echo(&mut self, node: NodeId) {
-        for pod in &self.nodes[node].pods {
-            if self.workers.get(*pod).is_some_and(|worker| !worker.echoed)
-                && let Some(worker) = self.workers.get_mut(*pod)
-            {
-                worker.echoed = true;
-            }
+        for place in 0..self.nodes[node].pods.len() {
+            self.expect_no_echo_of(self.nodes[node].pods[place]);
+        }
+    }
+
+    /// The same of one pod, whose status somebody else has written since.
+    pub(crate) fn expect_no_echo_of(&mut self, pod: PodId) {
+        if self.workers.get(pod).is_some_and(|worker| !worker.echoed)
+            && let Some(worker) = self.workers.get_mut(pod)
+        {
+            worker.echoed = true;
         }
     }
 
