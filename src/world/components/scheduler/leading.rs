@@ -212,7 +212,7 @@ impl Scheduler {
             match self.place(pod, attempt, machines, ctx) {
                 Ok(node) => {
                     let token = pack(BIND, self.incarnation, pod.index());
-                    let reply = Reply::Always(ReplyTo::Scheduler { master: self.master, token });
+                    let reply = Reply::OnFailure(ReplyTo::Scheduler { master: self.master, token });
                     ctx.write(self.client, Change::Bind { pod, node }, reply);
                 }
                 Err(why) => {

@@ -43,27 +43,31 @@ pub(super) struct Placing {
     taint_weight: i32,
     /// Where the next search begins, so that all nodes get their turn.
     start: usize,
-    feasible: Vec<Feasible>,
+    /// The nodes that fit.
+    feasible: Vec<NodeId>,
+    /// For each of them, where it is found in `spread`, and what it scores but for spread.
+    scores: Vec<(u32, i32)>,
     /// By zone and live pods on the node: what spread scores there.
     spread: Vec<Spreading>,
-}
-
-/// A node that fits, with what it scores but for spread.
-#[derive(Clone, Copy, Debug)]
-struct Feasible {
-    node: NodeId,
-    /// Where it is found in `spread`.
-    place: u32,
-    score: i32,
 }
 
 /// Nodes of one zone with as many live pods of the app each: spread scores them alike.
 #[derive(Clone, Copy, Debug, Default)]
 struct Spreading {
-    /// One of them fits.
-    fits: bool,
+    /// The most that one of them scores but for spread, and how many do; none where none fits.
+    best: i32,
+    ties: u32,
     cost: f64,
     score: i32,
+}
+
+impl Spreading {
+    fn fits(&self) -> bool {
+        self.ties > 0
+    }
+    fn total(&self) -> Option<i32> {
+        self.fits().then_some(self.best + self.score)
+    }
 }
 
 /// What the filters need to know beside the node itself.
@@ -161,7 +165,7 @@ fn fewest(app: &AppSpec, spots: &Spots, order: &[NodeId], machines: &IdVec<NodeI
 impl Placing {
     /// Of a scheduler that gives tainted nodes this weight.
     pub(super) const fn new(taint_weight: i32) -> Placing {
-        Placing { taint_weight, start: 0, feasible: Vec::new(), spread: Vec::new() }
+        Placing { taint_weight, start: 0, feasible: Vec::new(), scores: Vec::new(), spread: Vec::new() }
     }
 
     /// The node for a pod of this app, the `attempt`-th time it is asked for.
@@ -177,21 +181,41 @@ impl Placing {
         let wish = Wish::of((app, volume), cache, machines, ctx);
         self.filter(wish, cache.class(app), cache, machines);
         if let [only] = self.feasible[..] {
-            return Ok(only.node);
+            return Ok(only);
         }
+        self.score(wish, cache.class(app), &cache.nodes);
         self.score_spread(wish);
-        let spread = &self.spread;
-        let score = |node: &Feasible| node.score + spread[node.place as usize].score;
-        let (best, ties) = self.feasible.iter().map(score).fold((i32::MIN, 0), |(best, ties), score| {
-            if score > best { (score, 1) } else { (best, ties + u64::from(score == best)) }
-        });
-        let pick = || ctx.draw(Purpose::SchedulerTie, pod, attempt).below(ties) as usize;
-        let mut tied = self.feasible.iter().filter(|node| score(node) == best);
-        let chosen = if ties == 0 { None } else { tied.nth(pick()) };
-        chosen.map(|node| node.node).ok_or_else(|| wish.nowhere(cache, machines))
+        let spread = &self.spread[..];
+        let best = spread.iter().filter_map(Spreading::total).max();
+        let ties: u32 = spread.iter().filter(|alike| alike.total() == best).map(|alike| alike.ties).sum();
+        let mut left = ctx.draw(Purpose::SchedulerTie, pod, attempt).below(ties.into()) + 1;
+        let is_picked = |(place, score): &(u32, i32)| {
+            left -= u64::from(Some(score + spread[*place as usize].score) == best);
+            left == 0
+        };
+        let picked = self.scores.iter().position(is_picked);
+        picked.map(|place| self.feasible[place]).ok_or_else(|| wish.nowhere(cache, machines))
     }
 
-    /// The nodes that fit, of those that the search comes to, with what they score but for spread: from where the last
+    /// What the nodes that fit score but for spread.
+    fn score(&mut self, wish: Wish<'_>, class: &Class, records: &[Record]) {
+        // Fewer PreferNoSchedule taints are better: `tainttoleration.go`, normalised in reverse.
+        let untainted = SCORE_MAX as i32 * self.taint_weight;
+        let (numbers, spread) = (wish.spots.numbers() as u32, &mut self.spread[..]);
+        self.scores.resize(self.feasible.len(), (0, 0));
+        for (node, scored) in self.feasible.iter().zip(&mut self.scores) {
+            let record = &records[node.index()];
+            let place = record.zone.0 * numbers + wish.spots.on(*node).1;
+            let score = class.score(*node) + i32::from(!record.avoided) * untainted;
+            *scored = (place, score);
+            let alike = &mut spread[place as usize];
+            if score >= alike.best {
+                (alike.best, alike.ties) = (score, if score == alike.best { alike.ties + 1 } else { 1 });
+            }
+        }
+    }
+
+    /// The nodes that fit, of those that the search comes to: from where the last
     /// one ended to the end of the order, and on from its beginning.
     fn filter(&mut self, wish: Wish<'_>, class: &Class, cache: &Cache, machines: &IdVec<NodeId, Machine>) {
         self.feasible.clear();
@@ -216,31 +240,23 @@ impl Placing {
         cache: &Cache,
         machines: &IdVec<NodeId, Machine>,
     ) -> Option<usize> {
-        let (plain, numbers) = (wish.is_plain(), wish.spots.numbers());
+        let plain = wish.is_plain();
+        let fits = |node: &&NodeId| wish.ruled_out(**node, &cache.nodes[node.index()], &machines[**node]).is_none();
         let mut place = from;
         while place < to {
-            let stretch = place / STRETCH;
-            let end = to.min((stretch + 1) * STRETCH);
-            let mut open = class.open(stretch) & (u64::MAX << (place % STRETCH));
-            loop {
-                let at = stretch * STRETCH + open.trailing_zeros() as usize;
-                if at >= end {
-                    break;
-                }
-                open &= open - 1;
-                let node = cache.order[at];
-                let record = &cache.nodes[node.index()];
-                if !plain && wish.ruled_out(node, record, &machines[node]).is_some() {
-                    continue;
-                }
-                let spread = record.zone.index() * numbers + wish.spots.on(node).1 as usize;
-                self.spread[spread].fits = true;
-                // Fewer PreferNoSchedule taints are better: `tainttoleration.go`, normalised in reverse.
-                let untainted = if record.avoided { 0 } else { SCORE_MAX as i32 * self.taint_weight };
-                self.feasible.push(Feasible { node, place: spread as u32, score: class.score(node) + untainted });
-                if self.feasible.len() == enough {
-                    return Some(at);
-                }
+            // Open nodes side by side, or else closed ones, up to the end of the stretch.
+            let open = class.open(place / STRETCH) >> (place % STRETCH);
+            if open & 1 == 0 {
+                place += (open.trailing_zeros() as usize).min(STRETCH - place % STRETCH);
+                continue;
+            }
+            let end = to.min(place + (open.trailing_ones() as usize).min(enough - self.feasible.len()));
+            match plain {
+                true => self.feasible.extend_from_slice(&cache.order[place..end]),
+                false => self.feasible.extend(cache.order[place..end].iter().filter(fits)),
+            }
+            if self.feasible.len() == enough {
+                return Some(end - 1);
             }
             place = end;
         }
@@ -256,11 +272,11 @@ impl Placing {
             Spread::Default | Spread::OnePerHost | Spread::Together => {}
         }
         let numbers = wish.spots.numbers();
-        let zones = self.spread.chunks(numbers).filter(|zone| zone.iter().any(|place| place.fits)).count();
+        let zones = self.spread.chunks(numbers).filter(|zone| zone.iter().any(Spreading::fits)).count();
         let host_weight = libm::log(self.feasible.len() as f64 + 2.0);
         let zone_weight = libm::log(zones as f64 + 2.0);
         let (mut least, mut most) = (f64::MAX, 0.0_f64);
-        for (at, place) in self.spread.iter_mut().enumerate().filter(|(_, place)| place.fits) {
+        for (at, place) in self.spread.iter_mut().enumerate().filter(|(_, place)| place.fits()) {
             let cost = (at % numbers) as f64 * host_weight
                 + f64::from(HOST_SKEW - 1)
                 + f64::from(wish.spots.in_zone(ZoneId::from_index(at / numbers))) * zone_weight
@@ -268,7 +284,7 @@ impl Placing {
             place.cost = libm::floor(cost + 0.5);
             (least, most) = (least.min(place.cost), most.max(place.cost));
         }
-        for place in self.spread.iter_mut().filter(|place| place.fits) {
+        for place in self.spread.iter_mut().filter(|place| place.fits()) {
             let share = SCORE_MAX as f64 * (most + least - place.cost) / most;
             place.score = SPREAD_WEIGHT * if most > 0.0 { share as i32 } else { SCORE_MAX as i32 };
         }

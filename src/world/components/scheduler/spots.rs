@@ -3,43 +3,41 @@
 use crate::base::Id;
 use crate::world::ids::{NodeId, ZoneId};
 
-const WORD: usize = u64::BITS as usize;
+/// Marks of two bits in a word.
+const MARKS: usize = u64::BITS as usize / 2;
+/// What the first three marks stand for: all pods on the node, and those not terminating.
+const FEW: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
 
 /// An app's pods by where they stand.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Spots {
-    /// Nodes with any of them, in order.
-    nodes: Vec<Spot>,
-    /// The same nodes as bits: most nodes have none, and are found so at once.
-    any: Vec<u64>,
+    /// Each node's place in [`FEW`]: a decision asks for hundreds of nodes, and most have one pod of an app or none.
+    marks: Vec<u64>,
+    /// The nodes whose mark lies beyond, in order.
+    several: Vec<(NodeId, (u32, u32))>,
+    /// Pods on all nodes.
+    total: u32,
     /// By zone: those not terminating.
     in_zone: Vec<u32>,
     /// The most that ever stood on one node.
     most: u32,
 }
 
-/// An app's pods on one node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Spot {
-    node: NodeId,
-    /// All of them.
-    total: u32,
-    /// Those not terminating.
-    live: u32,
-}
-
 impl Spots {
     /// Whether no pod stands anywhere.
     pub(super) fn is_empty(&self) -> bool {
-        self.nodes.is_empty()
+        self.total == 0
     }
     /// The pods on a node: all of them, and those not terminating.
+    #[inline]
     pub(super) fn on(&self, node: NodeId) -> (u32, u32) {
-        let any = self.any.get(node.index() / WORD).is_some_and(|word| word & (1 << (node.index() % WORD)) != 0);
-        match any.then(|| self.place(node)) {
-            Some(Ok(place)) => (self.nodes[place].total, self.nodes[place].live),
-            Some(Err(_)) | None => (0, 0),
-        }
+        let word = self.marks.get(node.index() / MARKS).copied().unwrap_or(0);
+        let mark = (word >> (node.index() % MARKS * 2)) & 3;
+        FEW.get(mark as usize).copied().unwrap_or_else(|| self.several_on(node))
+    }
+    #[inline(never)]
+    fn several_on(&self, node: NodeId) -> (u32, u32) {
+        self.place(node).map_or((0, 0), |place| self.several[place].1)
     }
     /// The pods in a zone that do not terminate.
     pub(super) fn in_zone(&self, zone: ZoneId) -> u32 {
@@ -52,59 +50,49 @@ impl Spots {
 
     /// A pod comes to a node.
     pub(super) fn comes(&mut self, (node, zone): (NodeId, ZoneId), live: bool) {
-        let place = self.place(node).unwrap_or_else(|place| {
-            self.nodes.insert(place, Spot { node, total: 0, live: 0 });
-            self.mark(node);
-            place
-        });
-        self.nodes[place].total += 1;
-        self.most = self.most.max(self.nodes[place].total);
-        if live {
-            self.nodes[place].live += 1;
-            self.lives(zone);
-        }
+        self.add((node, zone), 1, i32::from(live));
     }
     /// A pod leaves a node.
     pub(super) fn leaves(&mut self, (node, zone): (NodeId, ZoneId), live: bool) {
-        let Ok(place) = self.place(node) else { return };
-        self.nodes[place].total -= 1;
-        if live {
-            self.nodes[place].live -= 1;
-            self.in_zone[zone.index()] -= 1;
-        }
-        if self.nodes[place].total == 0 {
-            self.nodes.remove(place);
-            self.any[node.index() / WORD] &= !(1 << (node.index() % WORD));
-        }
+        self.add((node, zone), -1, -i32::from(live));
     }
     /// A pod on a node begins to terminate, or (`live`) turns out to live on.
     pub(super) fn turns(&mut self, (node, zone): (NodeId, ZoneId), live: bool) {
-        let Ok(place) = self.place(node) else { return };
-        if live {
-            self.nodes[place].live += 1;
-            self.lives(zone);
-        } else {
-            self.nodes[place].live -= 1;
-            self.in_zone[zone.index()] -= 1;
+        self.add((node, zone), 0, if live { 1 } else { -1 });
+    }
+
+    /// So many pods more stand on a node, and so many more there do not terminate.
+    fn add(&mut self, (node, zone): (NodeId, ZoneId), total: i32, live: i32) {
+        let before = self.on(node);
+        let here = (before.0.saturating_add_signed(total), before.1.saturating_add_signed(live));
+        let mark = FEW.iter().position(|few| *few == here);
+        match (self.place(node), mark) {
+            (Ok(place), Some(_)) => drop(self.several.remove(place)),
+            (Ok(place), None) => self.several[place].1 = here,
+            (Err(place), None) => self.several.insert(place, (node, here)),
+            (Err(_), Some(_)) => {}
         }
+        let (word, shift) = (grown(&mut self.marks, node.index() / MARKS), node.index() % MARKS * 2);
+        *word = *word & !(3 << shift) | (mark.unwrap_or(FEW.len()) as u64) << shift;
+        let in_zone = grown(&mut self.in_zone, zone.index());
+        *in_zone = in_zone.saturating_add_signed(live);
+        self.total = self.total.saturating_add_signed(total);
+        self.most = self.most.max(here.0);
     }
 
     fn place(&self, node: NodeId) -> Result<usize, usize> {
-        self.nodes.binary_search_by_key(&node, |spot| spot.node)
+        self.several.binary_search_by_key(&node, |(node, _)| *node)
     }
-    fn mark(&mut self, node: NodeId) {
-        let word = node.index() / WORD;
-        if self.any.len() <= word {
-            self.any.resize(word + 1, 0);
-        }
-        self.any[word] |= 1 << (node.index() % WORD);
+}
+
+/// The item at a place, to which the list grows. It takes an eighth more room then, not twice as much: each app has one.
+fn grown<T: Clone + Default>(items: &mut Vec<T>, place: usize) -> &mut T {
+    if items.len() <= place {
+        let length = place + 1 + place / 8;
+        items.reserve_exact(length - items.len());
+        items.resize(length, T::default());
     }
-    fn lives(&mut self, zone: ZoneId) {
-        if self.in_zone.len() <= zone.index() {
-            self.in_zone.resize(zone.index() + 1, 0);
-        }
-        self.in_zone[zone.index()] += 1;
-    }
+    &mut items[place]
 }
 
 #[cfg(test)]

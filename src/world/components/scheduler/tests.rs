@@ -83,7 +83,9 @@ impl Play {
                     Some(error) => Err(error),
                     None => self.fake.store.apply(&request.change, self.fake.now).map(|_| ()),
                 };
-                if let Reply::Always(ReplyTo::Scheduler { master, token }) = request.reply {
+                if let (Reply::Always(to), _) | (Reply::OnFailure(to), Err(_)) = (request.reply, result)
+                    && let ReplyTo::Scheduler { master, token } = to
+                {
                     let answer = SchedulerEvent::Answer { master, token, result };
                     self.schedulers.step(answer, &mut self.fake.ctx());
                 }
