@@ -35,7 +35,7 @@ struct Driver {
     begun: u64,
     client: ClientId,
     wait: Wait,
-    /// Whether one of its polls finds any change at all.
+    /// Whether one of its polls finds any change at all, and there was none since it acted: a later one wakes it no sooner.
     looks_at_anything: bool,
     /// The newest alarm; older ones do not count.
     alarm: u32,
@@ -211,6 +211,7 @@ impl Drivers {
             if idle && !driver.looks_at_anything {
                 continue;
             }
+            driver.looks_at_anything &= !changes.any;
             let now = world.now();
             let from = if driver.acted == Some(now) { now + crate::base::Span::nanos(1) } else { now };
             if let Some(tick) = driver.wait.tick(changes, from)

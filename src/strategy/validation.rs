@@ -149,33 +149,29 @@ pub(super) fn invalid(seen: &Reported<'_>, relevant: Relevant) -> Option<Invalid
     machines_invalid(seen, 0, relevant).or_else(|| critical_invalid(seen))
 }
 
-/// A group's machines: how many run, and the first that is not as it should be.
-#[derive(Clone, Copy, Debug, Default)]
-struct Members {
-    running: u32,
-    unfit: Option<Invalid>,
-}
-
 /// The first failure among the machines from index `first` on.
 fn machines_invalid(seen: &Reported<'_>, first: usize, relevant: Relevant) -> Option<Invalid> {
-    let mut masters = vec![Members::default(); seen.spec.control_plane.replicas as usize];
-    let mut pools: IdVec<PoolId, Members> = seen.spec.pools.iter().map(|_| Members::default()).collect();
-    let machines = seen.instances().skip(first);
-    for (node, machine) in machines.filter(|(_, machine)| machine.running && !machine.detached) {
-        let group = match GroupKey::of(machine) {
-            Some(GroupKey::Master(master)) => masters.get_mut(master.index()),
-            Some(GroupKey::Pool(pool)) => Some(&mut pools[pool]),
-            None => None,
-        };
-        let Some(members) = group else { continue };
-        members.running += 1;
-        members.unfit = members.unfit.or_else(|| unfit(seen, node));
+    let machines = || seen.instances().skip(first).filter(|(_, machine)| machine.running && !machine.detached);
+    let mut masters: Vec<(GroupKey, NodeId)> = Vec::new();
+    let mut running: IdVec<PoolId, u32> = seen.spec.pools.iter().map(|_| 0).collect();
+    for (node, machine) in machines() {
+        match GroupKey::of(machine) {
+            Some(group @ GroupKey::Master(_)) => masters.push((group, node)),
+            Some(GroupKey::Pool(pool)) => running[pool] += 1,
+            None => {}
+        }
     }
-    let masters =
-        masters.iter().enumerate().map(|(place, members)| (GroupKey::Master(MasterId(place as u32)), members));
-    let pools = pools.entries().filter(|(pool, _)| relevant.counts(*pool));
-    let pools = pools.map(|(pool, members)| (GroupKey::Pool(pool), members));
-    masters.chain(pools).find_map(|(group, members)| group_invalid(seen, group, *members))
+    let of_master = |group: GroupKey| {
+        let members = masters.iter().filter(|(other, _)| *other == group).map(|(_, node)| *node);
+        group_invalid(seen, group, members.clone().count() as u32, members)
+    };
+    let of_pool = |pool: PoolId| {
+        let members = machines().filter(|(_, machine)| GroupKey::of(machine) == Some(GroupKey::Pool(pool)));
+        group_invalid(seen, GroupKey::Pool(pool), running[pool], members.map(|(node, _)| node))
+    };
+    let found =
+        (0..seen.spec.control_plane.replicas).map(|master| GroupKey::Master(MasterId(master))).find_map(of_master);
+    found.or_else(|| running.ids().filter(|pool| relevant.counts(*pool)).find_map(of_pool))
 }
 
 fn unfit(seen: &Reported<'_>, node: NodeId) -> Option<Invalid> {
@@ -191,12 +187,18 @@ fn critical_invalid(seen: &Reported<'_>) -> Option<Invalid> {
     seen.critical_pods().find(failed).map(Invalid::Critical)
 }
 
-fn group_invalid(seen: &Reported<'_>, group: GroupKey, members: Members) -> Option<Invalid> {
+/// Of a group with so many members. Their nodes are looked at only if none is missing, which in a large roll is rare.
+fn group_invalid(
+    seen: &Reported<'_>,
+    group: GroupKey,
+    running: u32,
+    mut members: impl Iterator<Item = NodeId>,
+) -> Option<Invalid> {
     let target = group.size(seen);
-    if members.running < target {
-        return Some(Invalid::TooFew { group, running: members.running, target });
+    if running < target {
+        return Some(Invalid::TooFew { group, running, target });
     }
-    members.unfit.or(match group {
+    members.find_map(|node| unfit(seen, node)).or(match group {
         GroupKey::Master(master) if !seen.static_pods_ready(master) => Some(Invalid::StaticPods(master)),
         GroupKey::Master(_) | GroupKey::Pool(_) => None,
     })

@@ -126,11 +126,21 @@ pub struct Part(Arc<Held>);
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Held {
     alarm: Option<Time>,
-    /// Polls for the end of a pod, by pod.
+    /// Polls for the end of a pod.
     ends: Vec<(PodId, Poll)>,
+    /// A bit for each of these pods, shared with many others: most pods that end are another part's.
+    sieve: [u64; SIEVE],
     /// The others, each once.
     others: Vec<(Poll, Sight)>,
     blocked: Vec<NotYet>,
+}
+
+/// Words of a sieve: the pods of a node fill about a tenth of it.
+const SIEVE: usize = 8;
+
+/// A pod's word in a sieve, and its bit there.
+fn sifted(pod: PodId) -> (usize, u64) {
+    ((pod.0 / u64::BITS) as usize % SIEVE, 1 << (pod.0 % u64::BITS))
 }
 
 impl Part {
@@ -138,17 +148,18 @@ impl Part {
     pub fn new(wait: Wait, blocked: Vec<NotYet>) -> Part {
         let mut held = Held { alarm: wait.alarm, blocked, ..Held::default() };
         held.ends.reserve(wait.polls.len());
-        for (poll, sight) in wait.looks() {
-            match sight {
-                Sight::End(pod) => held.ends.push((pod, poll)),
-                Sight::Machines | Sight::Anything | Sight::ControlPlane => {
-                    if !held.others.contains(&(poll, sight)) {
-                        held.others.push((poll, sight));
-                    }
+        wait.looks().for_each(|(poll, sight)| match sight {
+            Sight::End(pod) => {
+                let (word, bit) = sifted(pod);
+                held.sieve[word] |= bit;
+                held.ends.push((pod, poll));
+            }
+            Sight::Machines | Sight::Anything | Sight::ControlPlane => {
+                if !held.others.contains(&(poll, sight)) {
+                    held.others.push((poll, sight));
                 }
             }
-        }
-        held.ends.sort_unstable_by_key(|(pod, poll)| (*pod, poll.phase, poll.period));
+        });
         Part(Arc::new(held))
     }
 
@@ -178,16 +189,17 @@ impl Part {
         if changes.api {
             return self.looks().map(|(poll, _)| poll.from(from)).min();
         }
-        let others = self.0.others.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| *poll);
-        let ends = changes.ended.iter().flat_map(|pod| self.polls_for(*pod)).map(|(_, poll)| *poll);
-        others.chain(ends).map(|poll| poll.from(from)).min()
+        let others = self.0.others.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
+        others.chain(changes.ended.iter().filter_map(|pod| self.finds_gone(*pod, from))).min()
     }
 
-    fn polls_for(&self, pod: PodId) -> &[(PodId, Poll)] {
-        let ends = &self.0.ends;
-        let first = ends.partition_point(|(other, _)| *other < pod);
-        let many = ends[first..].iter().take_while(|(other, _)| *other == pod).count();
-        &ends[first..first + many]
+    /// The earliest tick, from `from` on, of a poll for the end of this pod.
+    fn finds_gone(&self, pod: PodId, from: Time) -> Option<Time> {
+        let (word, bit) = sifted(pod);
+        if self.0.sieve[word] & bit == 0 {
+            return None;
+        }
+        self.0.ends.iter().filter(|(other, _)| *other == pod).map(|(_, poll)| poll.from(from)).min()
     }
 }
 

@@ -149,6 +149,8 @@ pub struct Drain {
 #[derive(Clone, Debug)]
 struct Rest {
     part: Part,
+    /// When it looks again in any case.
+    until: Time,
     /// Orders that were not answered yet, from and up to.
     asked: Option<(u32, u32)>,
     /// Ticks at which refused evictions are tried again, if anything has changed since this revision.
@@ -191,10 +193,12 @@ impl Drain {
     }
 
     /// Goes as far as it can now; the result once all tasks have returned.
+    #[inline]
     pub fn step(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
-        if self.rests(turn) {
-            return None;
-        }
+        if self.rests(turn) { None } else { self.go_on(turn) }
+    }
+
+    fn go_on(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
         self.cordon(turn);
         self.list(turn);
         let drained = match &mut self.stage {
@@ -230,11 +234,9 @@ impl Drain {
     fn rests(&self, turn: &Turn<'_, '_>) -> bool {
         let Some(rest) = &self.rest else { return false };
         let now = turn.now();
-        let by_time_too = self.settings.skip_wait.is_some() || self.settings.attempts.is_some();
         let answered = rest.asked.is_some_and(|(from, to)| turn.answers_any(from, to));
-        !by_time_too
+        now < rest.until
             && turn.seen.api.is_ok()
-            && rest.part.alarm().is_none_or(|alarm| now < alarm)
             && !answered
             && rest.bound == self.bound(turn.seen)
             && !rest.retries.iter().any(|poll| poll.ticks_at(now))
@@ -255,7 +257,9 @@ impl Drain {
             }
         });
         let (known, bound) = (turn.seen.store().revision(), self.bound(turn.seen));
-        let mut rest = Rest { part, asked: None, retries: Vec::new(), known, bound };
+        let by_time_too = self.settings.skip_wait.is_some() || self.settings.attempts.is_some();
+        let until = if by_time_too { Time::ZERO } else { part.alarm().unwrap_or(Time::NEVER) };
+        let mut rest = Rest { part, until, asked: None, retries: Vec::new(), known, bound };
         for task in tasks {
             match task.state {
                 TaskState::Asking { order, .. } => {

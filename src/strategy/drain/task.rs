@@ -85,7 +85,7 @@ impl Task {
             }
             TaskState::Leaving { since } if gone_poll(since, settings).ticks_at(now) && self.is_open(settings, now) => {
                 let skipped = self.skipped_from(node, settings, turn.seen) <= now;
-                self.state = match left(self.pod, turn.seen) {
+                self.state = match left(self.pod, node, turn.seen) {
                     Some(state) => state,
                     None if skipped => TaskState::Over(None),
                     None if now >= deadline => TaskState::Over(Some(DrainError::Terminating(self.pod))),
@@ -140,14 +140,14 @@ impl Task {
                 let poll = self.retries(settings);
                 turn.blocked(NotYet::BudgetSpent { pod: self.pod });
                 turn.until(self.bypass);
-                let next = self.next_open(settings, poll.after(now));
-                wait_by((poll, Sight::Anything), (deadline, next), may_differ(turn.seen, known), turn);
+                let next = may_differ(turn.seen, known).then(|| self.next_open(settings, poll.after(now)));
+                wait_by((poll, Sight::Anything), deadline, next, turn);
             }
             TaskState::Leaving { since } => {
                 turn.blocked(NotYet::Terminating { pod: self.pod });
                 let poll = gone_poll(since, settings);
-                let next = self.next_open(settings, poll.after(now));
-                wait_by((poll, Sight::End(self.pod)), (deadline, next), left(self.pod, turn.seen).is_some(), turn);
+                let next = left(self.pod, node, turn.seen).map(|_| self.next_open(settings, poll.after(now)));
+                wait_by((poll, Sight::End(self.pod)), deadline, next, turn);
                 if let Some(skip) = settings.skip_wait {
                     turn.until(poll.from(self.skipped_from(node, settings, turn.seen)).max(poll.after(now)));
                     if skip.unreachable {
@@ -161,12 +161,10 @@ impl Task {
 
 /// Waits for a poll's next tick after a change. A change that this call, between two ticks, has already seen is not
 /// told again: then the `next` tick itself is awaited. So is the tick that finds the deadline passed.
-fn wait_by((poll, sight): (Poll, Sight), (deadline, next): (Time, Time), changed: bool, turn: &mut Turn<'_, '_>) {
+fn wait_by((poll, sight): (Poll, Sight), deadline: Time, next: Option<Time>, turn: &mut Turn<'_, '_>) {
     turn.poll(poll, sight);
-    turn.until(poll.from(deadline).max(poll.after(turn.now())));
-    if changed {
-        turn.until(next);
-    }
+    turn.until(if deadline > turn.now() { poll.from(deadline) } else { poll.after(turn.now()) });
+    turn.until(next.unwrap_or(Time::NEVER));
 }
 
 pub(super) fn ask(pod: PodId, past_budgets: bool, settings: &DrainSettings, turn: &mut Turn<'_, '_>) -> TaskState {
@@ -188,10 +186,10 @@ fn may_differ(seen: &Reported<'_>, known: Revision) -> bool {
 }
 
 /// How a task ends that looks at its leaving pod now, if it does.
-fn left(pod: PodId, seen: &Reported<'_>) -> Option<TaskState> {
-    match (seen.api, seen.pod(pod)) {
-        (Err(error), _) => Some(TaskState::Over(Some(DrainError::Poll(pod, error)))),
-        (Ok(()), None) => Some(TaskState::Over(None)),
-        (Ok(()), Some(_)) => None,
+fn left(pod: PodId, node: NodeId, seen: &Reported<'_>) -> Option<TaskState> {
+    match seen.api {
+        Err(error) => Some(TaskState::Over(Some(DrainError::Poll(pod, error)))),
+        // The node's list is at hand for all tasks of a drain; their pods lie all over the store.
+        Ok(()) => (!seen.pods_on(node).contains(&pod)).then_some(TaskState::Over(None)),
     }
 }

@@ -7,7 +7,7 @@ use super::settings::{Settings, VALIDATE_AGAIN, VALIDATE_TICK};
 use crate::base::Time;
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::turn::Turn;
-use crate::strategy::validation::{GroupKey, Looked, Relevant};
+use crate::strategy::validation::{GroupKey, Invalid, Looked, Relevant};
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::Sight;
 
@@ -27,6 +27,8 @@ pub(super) struct Gate {
     passed: u64,
     next: Next,
     looked: Looked,
+    /// The failure that it last waited for, and its words.
+    told: Option<(Invalid, String)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -58,6 +60,7 @@ impl Gate {
             passed: 0,
             next: Next::At(turn.now()),
             looked: Looked::default(),
+            told: None,
         }
     }
 
@@ -123,7 +126,11 @@ impl Gate {
                 turn.poll(tick, Sight::Anything);
                 turn.until(if self.exact { self.deadline } else { tick.from(self.deadline).max(tick.after(now)) });
                 match self.looked.still_invalid(turn.seen, self.relevant) {
-                    Some(failure) => turn.blocked(NotYet::Gate(failure.described(turn.seen))),
+                    Some(failure) => {
+                        self.told.take_if(|(told, _)| *told != failure);
+                        let (_, words) = self.told.get_or_insert_with(|| (failure, failure.described(turn.seen)));
+                        turn.blocked(NotYet::Gate(words.clone()));
+                    }
                     // It became valid between two ticks: the next one finds it so, or finds it changed again.
                     None => turn.until(tick.after(now)),
                 }

@@ -239,9 +239,9 @@ impl Group {
     fn start(&mut self, turn: &mut Turn<'_, '_>) -> Stage {
         let Some(machine) = self.selected.get(self.started).cloned() else { return Stage::WaitForRest };
         self.started += 1;
-        if self.premarked.contains(&machine.node) {
+        if let Some(place) = self.premarked.iter().position(|node| *node == machine.node) {
             turn.end(Unit::Node(machine.node), StepPhase::Premarked);
-            self.premarked.retain(|node| *node != machine.node);
+            self.premarked.remove(place);
         }
         self.running.push(Member::new(machine, self.interval));
         let alone = self.none_updated && self.started == 1;
@@ -278,6 +278,8 @@ impl Group {
 
     /// Says what it waits for, and why.
     pub(super) fn arm(&mut self, turn: &mut Turn<'_, '_>) {
+        turn.wait.parts.reserve(self.running.len());
+        turn.orders.blocked.reserve(self.running.len() + 1);
         for member in &self.running {
             member.arm(turn);
         }

@@ -32,6 +32,8 @@ pub(super) struct Roll {
     /// The workers' groups are still to come, with their template.
     nodes_follow: bool,
     replacements: Vec<Replacement>,
+    /// How machines stood when these were last looked at, and how many they were.
+    watched: Option<(u64, usize)>,
     /// What went wrong in groups that were left behind.
     errors: Vec<String>,
 }
@@ -70,7 +72,7 @@ impl Roll {
     pub(super) fn new(settings: Settings) -> Roll {
         let (groups, replacements, errors) = (Vec::new(), Vec::new(), Vec::new());
         let (numbers, stage, nodes_follow) = (OrderNumbers::default(), Stage::Before, settings.reconciles());
-        Roll { settings, numbers, stage, groups, nodes_follow, replacements, errors }
+        Roll { settings, numbers, stage, groups, nodes_follow, replacements, watched: None, errors }
     }
 
     fn step(&mut self, turn: &mut Turn<'_, '_>) {
@@ -91,6 +93,7 @@ impl Roll {
         if self.stage == Stage::Rolling
             && let Some(group) = self.groups.first_mut()
         {
+            turn.wait.polls.reserve(self.replacements.len() + 1);
             group.arm(turn);
             for replacement in &self.replacements {
                 replacement.arm(turn);
@@ -187,10 +190,15 @@ impl Roll {
     }
 
     fn watch(&mut self, turn: &mut Turn<'_, '_>) {
+        let mark = turn.seen.mark.filter(|_| turn.seen.api.is_ok());
+        if mark.is_some_and(|mark| self.watched == Some((mark, self.replacements.len()))) {
+            return;
+        }
         for replacement in &mut self.replacements {
             replacement.step(turn);
         }
         self.replacements.retain(Replacement::is_awaited);
+        self.watched = mark.map(|mark| (mark, self.replacements.len()));
     }
 }
 

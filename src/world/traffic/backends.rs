@@ -3,7 +3,7 @@
 use crate::base::{Id, IdVec, Name, Pages};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::FlawSpec;
+use crate::world::spec::{FlawSpec, Place};
 use crate::world::tables::network::Host;
 use crate::world::tables::serving::Serving;
 
@@ -14,7 +14,8 @@ pub(super) struct Backends {
     sorts: IdVec<SetId, Sort>,
     machines: Pages<NodeId, Machine>,
     /// Pods that are open, by app, in order of opening.
-    open: IdVec<AppId, Vec<PodId>>,
+    /// Kept only of apps whose pods are clients.
+    open: IdVec<AppId, Option<Vec<PodId>>>,
     /// Processors that all hosts share are at work.
     pub(super) works: bool,
     /// Cluster DNS answers nobody.
@@ -165,7 +166,12 @@ pub(super) enum Answer {
 
 impl Backends {
     pub(super) fn new(ctx: &Ctx<'_>) -> Backends {
-        let mut backends = Backends { open: ctx.spec.apps.iter().map(|_| Vec::new()).collect(), ..Backends::default() };
+        let mut backends = Backends { open: ctx.spec.apps.iter().map(|_| None).collect(), ..Backends::default() };
+        for group in ctx.spec.groups.iter() {
+            if let Place::App(app) = group.place {
+                backends.open[app] = Some(Vec::new());
+            }
+        }
         backends.learn_machines(ctx);
         backends
     }
@@ -187,6 +193,10 @@ impl Backends {
     /// Takes in a pod, and the node it is bound to.
     pub(super) fn learn_pod(&mut self, pod: PodId, ctx: &Ctx<'_>) {
         self.learn_machines(ctx);
+        // Whose address answers is known, and so is its machine.
+        if self.pods.get(pod).is_some_and(|known| known.serving != Serving::Silent && known.node().is_some()) {
+            return;
+        }
         while self.pods.len() <= pod.index() {
             let object = ctx.store.pods().now(PodId::from_index(self.pods.len()));
             self.learn_set(object.set, ctx);
@@ -221,25 +231,19 @@ impl Backends {
         let app = self.app(pod);
         let process = &mut self.pods[pod];
         let before = std::mem::replace(&mut process.serving, serving);
-        let open = &mut self.open[app];
-        if before == Serving::Open
-            && let Some(at) = open.iter().position(|other| *other == pod)
-        {
-            open.remove(at);
-        }
-        match serving {
-            Serving::Open => open.push(pod),
-            Serving::Silent => {
-                if let Some(node) = process.node() {
-                    self.machines[node].leaves(pod);
-                }
+        if let Some(open) = &mut self.open[app] {
+            if before == Serving::Open {
+                open.retain(|other| *other != pod);
             }
-            Serving::Refusing | Serving::Leaving | Serving::Closing => {}
+            open.extend((serving == Serving::Open).then_some(pod));
+        }
+        if let (Serving::Silent, Some(node)) = (serving, process.node()) {
+            self.machines[node].leaves(pod);
         }
     }
     /// The pods of an app that accept and are not on their way out.
     pub(super) fn open_pods(&self, app: AppId) -> &[PodId] {
-        &self.open[app]
+        self.open[app].as_deref().unwrap_or_default()
     }
     /// The pods whose sandboxes stand on a machine.
     pub(super) fn pods_on(&self, node: NodeId) -> &[PodId] {
@@ -270,6 +274,7 @@ impl Backends {
     }
     /// What a connection from or through `via` (or straight from outside) to a pod meets. On one machine, packets
     /// need no link.
+    #[inline]
     pub(super) fn answer(&self, via: Option<NodeId>, pod: PodId) -> Answer {
         let Some(process) = self.pods.get(pod) else { return Answer::Silent };
         let Some(node) = process.node() else { return Answer::Silent };

@@ -101,7 +101,11 @@ impl Group {
     }
 
     /// Splits picked requests over the ways to be lost after the pick.
+    #[inline]
     pub(super) fn split_beyond(&self, (count, mean): (u64, f64), draw: &mut Draw) -> Vec<(Peril, u64, f64)> {
+        if self.beyond.is_empty() {
+            return Vec::new();
+        }
         let (mut left, mut share) = (count, 1.0);
         let last = if self.shares.listed().is_empty() { self.beyond.len() } else { 0 };
         let split = self.beyond.iter().enumerate().map(|(place, (peril, part))| {

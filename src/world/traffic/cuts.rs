@@ -16,7 +16,7 @@ use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::{Fact, Loss};
 use crate::world::purpose::Purpose;
-use crate::world::spec::Connections;
+use crate::world::spec::{Connections, Place};
 use crate::world::tables::targets::Target;
 
 /// What a pod does to its connections.
@@ -149,6 +149,9 @@ impl Group {
         ctx: &mut Ctx<'_>,
     ) {
         self.strike_calls_by(target, blow, ledger, ctx);
+        if matches!(target, Target::Node(_)) && ctx.spec.groups[self.id].place != Place::Outside {
+            return;
+        }
         let through = move |share: &&Share| share.comes_by(target);
         // Crowds are not met through a load balancer.
         let before = self.past.iter().flat_map(|past| past.shares.listed());
@@ -197,7 +200,7 @@ impl Group {
     }
 
     /// The run ends: what is under way is neither answered nor lost.
-    fn leave_open(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &Ctx<'_>) {
+    pub(super) fn leave_open(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &Ctx<'_>) {
         let listed = self.past.iter().flat_map(|past| past.shares.listed().iter().map(|share| share.pod));
         let mut pods: Vec<PodId> = listed.chain(self.crowded_pods()).collect();
         pods.sort_unstable();
@@ -222,9 +225,8 @@ impl Group {
     }
 
     /// The run ends: the last totals.
-    pub(super) fn close_books(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &Ctx<'_>) {
+    pub(super) fn close_books(&mut self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
         self.set_outage(ledger, ctx.now);
-        self.leave_open(backends, ledger, ctx);
         ledger.exposed = self.exposure.length(ctx.now);
     }
 

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::TrafficEvent;
@@ -141,6 +142,10 @@ impl Share {
 }
 
 impl Seat {
+    /// Whether what has changed at a node, or anywhere, concerns a client here.
+    pub(super) fn minds(self, at: Option<NodeId>) -> bool {
+        at.is_none() || self.node().is_none() || self.node() == at
+    }
     pub(super) fn node(self) -> Option<NodeId> {
         match self {
             Seat::Node(node) | Seat::Pod(_, node) => Some(node),
@@ -236,26 +241,24 @@ impl Group {
     ) {
         // What clients of a crowd would list was not kept up.
         let at = if self.disperse() { None } else { at };
-        let changed = match at {
-            Some(node) => {
-                self.enlist_at(node, backends, views, ledger, ctx);
-                self.places_at(node)
-            }
-            None => {
-                self.enlist(backends, views, ledger, ctx);
-                (0..self.clients.len()).collect()
-            }
-        };
-        let changed =
-            if self.stood && self.learn_need(backends, ctx) { (0..self.clients.len()).collect() } else { changed };
-        let app = self.app;
-        for place in changed.iter().copied() {
+        match at {
+            Some(node) => self.enlist_at(node, backends, views, ledger, ctx),
+            None => self.enlist(backends, views, ledger, ctx),
+        }
+        let at = if self.stood && self.learn_need(backends, ctx) { None } else { at };
+        let (places, app) = (self.places_at(at), self.app);
+        for place in places.clone() {
             let client = &mut self.clients[place];
+            if !client.seat.minds(at) {
+                continue;
+            }
             client.picks = match client.seat {
                 Seat::Node(node) | Seat::Pod(_, node) => Picks::from_node(node, app, views, backends),
                 Seat::Outside => Picks::from_outside(app, ctx.spec.groups[self.id].timeout, views, backends, ctx),
             };
-            client.holes = client.picks.holes();
+            if !client.holes.is_empty() || !client.picks.bad.is_empty() {
+                client.holes = client.picks.holes();
+            }
             if ctx.now == Time::ZERO && self.manner != Manner::Streams {
                 let mut draw = ctx.draws.at(Purpose::Placement as u16, self.name.with(client.name), 0);
                 client.pool.stand(&client.picks, backends, &mut draw);
@@ -264,8 +267,10 @@ impl Group {
         if self.manner == Manner::Streams {
             self.reopen_streams(backends, ledger, ctx);
         }
-        for place in changed {
-            self.count(place, backends, ctx);
+        for place in places {
+            if self.clients[place].seat.minds(at) {
+                self.count(place, backends, ctx);
+            }
         }
         self.arm_stale(ctx);
         self.count_restless(backends, ctx);
@@ -318,20 +323,12 @@ impl Group {
             self.share_out(backends);
         }
     }
-    /// The clients that what has changed at a node concerns.
-    fn places_at(&self, node: NodeId) -> Vec<usize> {
-        if let Ok(place) = self.place_of(Seat::Node(node)) {
-            return vec![place];
+    /// Where the clients stand that may mind what has changed at a node, or anywhere.
+    fn places_at(&self, at: Option<NodeId>) -> Range<usize> {
+        match (at, self.clients.first().map(|client| client.seat)) {
+            (Some(node), Some(Seat::Node(_))) => self.place_of(Seat::Node(node)).map_or(0..0, |place| place..place + 1),
+            _ => 0..self.clients.len(),
         }
-        let concerned = |client: &Client| match client.seat {
-            Seat::Node(_) => false,
-            Seat::Pod(_, on) => on == node,
-            Seat::Outside => true,
-        };
-        if matches!(self.clients.first(), Some(Client { seat: Seat::Node(_), .. })) {
-            return Vec::new();
-        }
-        (0..self.clients.len()).filter(|place| concerned(&self.clients[*place])).collect()
     }
     /// A client's place, or where it would be.
     pub(super) fn place_of(&self, seat: Seat) -> Result<usize, usize> {
@@ -412,8 +409,7 @@ impl Group {
     }
     /// Whether a node's kernel has rules; from now on those for the group's app are followed.
     fn has_rules(&self, node: NodeId, views: &mut Views, ctx: &Ctx<'_>) -> bool {
-        views.want(node, self.app, self.id, ctx);
-        views.get(node, self.app).is_some_and(|view| view.is_synced())
+        views.want(node, self.app, self.id, ctx).is_synced()
     }
     fn seats(&self, backends: &Backends, views: &mut Views, ctx: &Ctx<'_>) -> Vec<Seat> {
         match ctx.spec.groups[self.id].place {
@@ -498,6 +494,9 @@ impl Group {
     fn arm_stale(&mut self, ctx: &mut Ctx<'_>) {
         let now = ctx.now;
         let restless = self.tally.restless();
+        if restless.is_empty() {
+            return;
+        }
         let places: Vec<usize> = restless.into_iter().filter_map(|seat| self.place_of(seat).ok()).collect();
         let last = places.iter().filter_map(|place| self.clients[*place].stale.expire(now)).max();
         let next = places.iter().filter_map(|place| self.clients[*place].stale.next_turn(now)).min();

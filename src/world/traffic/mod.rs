@@ -26,6 +26,7 @@ mod cuts;
 mod elsewhere;
 mod exposure;
 mod faults;
+mod flows;
 mod fronts;
 mod groups;
 mod last_used;
@@ -338,7 +339,7 @@ impl Traffic {
         let apps = self.views.between(node);
         let groups = self.views.looking(node, &apps);
         self.settle_at(Some(node), &groups, ctx);
-        apps.iter().for_each(|app| self.views.forward(node, *app));
+        self.views.forward(node);
         self.refresh_at(Some(node), &groups, ctx);
     }
     /// Processors that all hosts share are at work until then.
@@ -396,7 +397,8 @@ impl Traffic {
         self.settle(&groups, ctx);
         self.refresh(&groups, ctx);
     }
-    /// Nobody will ask how long answers took, which costs more than the rest of a group's totals.
+    /// Nobody will ask how long answers took, or how many are still to come at the end: both cost more than the rest of a
+    /// group's totals.
     pub(crate) fn forgo_latencies(&mut self) {
         self.forgoes_latencies = true;
     }
@@ -406,8 +408,9 @@ impl Traffic {
         self.settle(&all, ctx);
         for id in all {
             let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
-            group.close_books(&self.backends, ledger, ctx);
+            group.close_books(ledger, ctx);
             if !self.forgoes_latencies {
+                group.leave_open(&self.backends, ledger, ctx);
                 group.sum_latencies(ledger, ctx);
             }
         }

@@ -113,6 +113,7 @@ impl Picks {
             self.bad.push(((None, nobody), share));
         }
     }
+    #[inline]
     fn add_pod(&mut self, path: Path, share: f64, backends: &Backends) {
         match backends.answer(path.via, path.pod) {
             Answer::Serves => self.good.push((path, share)),

@@ -64,8 +64,11 @@ impl Traffic {
     /// The process behind a silent address is gone; clients do not know.
     fn orphan(&mut self, pod: PodId) {
         let app = self.backends.app(pod);
-        for id in self.asking[app].iter().copied().filter(|id| self.groups[*id].app == app).collect::<Vec<_>>() {
-            self.groups[id].clients.iter_mut().for_each(|client| client.pool.close(pod, &self.backends));
+        for id in &self.asking[app] {
+            let group = &mut self.groups[*id];
+            if group.app == app {
+                group.clients.iter_mut().for_each(|client| client.pool.close(pod, &self.backends));
+            }
         }
     }
 
@@ -313,10 +316,10 @@ impl Traffic {
                 |(count, rate): &(u64, f64)| *count as f64 * libm::log(-libm::expm1(-rate * after.as_secs_f64()));
             held.iter().map(told).sum::<f64>() >= luck
         };
-        let (mut low, mut high) = (0, LONGEST_WAIT.as_nanos());
+        let (mut low, mut high) = (0, if held.is_empty() { 0 } else { LONGEST_WAIT.as_nanos() });
         while low < high {
             let middle = low + (high - low) / 2;
-            if held.is_empty() || all_told(Span::nanos(middle)) { high = middle } else { low = middle + 1 }
+            if all_told(Span::nanos(middle)) { high = middle } else { low = middle + 1 }
         }
         Span::nanos(low)
     }

@@ -110,6 +110,7 @@ impl Group {
     /// What becomes of a flow.
     fn serve(&mut self, flow: Flow, luck: &mut Luck, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let lost = match ctx.spec.groups[self.id].connections {
+            Connections::New if self.tally.is_safe() => Vec::new(),
             Connections::New => self.serve_new(&flow, luck, backends),
             Connections::KeptAlive { .. } | Connections::LastUsed => self.serve_kept(&flow, luck, backends, ctx),
             Connections::Stream { .. } => Vec::new(),
@@ -184,6 +185,9 @@ impl Group {
         self.sent = (self.sent.0 + flow.count, self.sent.1 + flow.mean);
         let (mut left, mut others) = (flow.count, all);
         let mut lost = Vec::new();
+        if self.tally.is_at_rest() {
+            return lost;
+        }
         let mut seats = self.tally.restless();
         seats.extend(self.tally.refilling(luck.at));
         seats.sort_unstable();
@@ -245,7 +249,14 @@ impl Group {
     }
     fn forget(&mut self, now: Time) {
         let reach = self.reach;
-        self.past.retain(|past| past.flow.to + reach > now);
+        let is_over = |past: &Past| past.flow.to + reach <= now;
+        while self.past.front().is_some_and(is_over) {
+            self.past.pop_front();
+        }
+        // Only retries stand out of order.
+        if self.past.iter().any(is_over) {
+            self.past.retain(|past| !is_over(past));
+        }
         if !self.crowds.is_empty() {
             self.forget_stays(now);
         }
@@ -267,9 +278,10 @@ impl Group {
             _ => share.part * self.whole_times(share.pod, backends, ctx).when(backends.works).too_long(),
         };
         match &self.shares {
-            Shares::Listed(shares) => shares.iter().map(of).sum::<f64>().min(1.0),
+            Shares::Listed(shares) if shares.is_empty() => 0.0,
             // All are of one speed, and together they are everything.
-            Shares::Even(_) if !backends.slowed && !backends.paced => given_up[usize::from(true)],
+            Shares::Listed(_) | Shares::Even(_) if !backends.slowed && !backends.paced => given_up[usize::from(true)],
+            Shares::Listed(shares) => shares.iter().map(of).sum::<f64>().min(1.0),
             Shares::Even(_) => self.shares_now().iter().map(of).sum::<f64>().min(1.0),
         }
     }

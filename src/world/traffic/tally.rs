@@ -9,18 +9,16 @@ use std::sync::Arc;
 use super::backends::{Answer, Backends};
 use super::connections::Slot;
 use super::exposure::{Peril, order};
+use super::flows::{Flow, Flows};
 use super::groups::{Client, Manner, Seat, Share};
 use crate::base::Time;
-use crate::world::ids::{NodeId, PodId};
+use crate::world::ids::NodeId;
 use crate::world::messages::fact::Loss;
-
-/// Requests that go through the load balancer's target, if there is one, to a pod: which share of a client's.
-type Flow = (Option<NodeId>, PodId, f64);
 
 /// One client's part.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Part {
-    /// Where its answered requests go.
+    /// Where its answered requests go, in order.
     flows: Vec<Flow>,
     /// What its new connections meet that are lost, unless it is looked at each time.
     bad: Vec<(Peril, f64)>,
@@ -47,75 +45,6 @@ pub(super) struct Tally {
     hopeful: usize,
     restless: BTreeSet<Seat>,
     refilling: BTreeSet<Seat>,
-}
-
-/// Where all clients' answered requests go.
-///
-/// With every endpoint more or less all shares of a client are others. One client alone is kept as it is, so that an app of
-/// thousands of pods costs a copy then; of several each costs its own part.
-#[derive(Clone, Debug)]
-enum Flows {
-    /// Of at most one client, in order.
-    One(Vec<Flow>),
-    /// How often each share occurs.
-    Many(BTreeMap<(Option<NodeId>, PodId, u64), u64>),
-}
-
-impl Default for Flows {
-    fn default() -> Flows {
-        Flows::One(Vec::new())
-    }
-}
-
-impl Flows {
-    fn add(&mut self, part: &[Flow]) {
-        match self {
-            Flows::One(flows) if flows.is_empty() => {
-                flows.extend_from_slice(part);
-                flows.sort_unstable_by_key(in_order);
-            }
-            Flows::One(flows) => {
-                let mut counts = BTreeMap::new();
-                flows.iter().chain(part).for_each(|flow| *counts.entry(in_order(flow)).or_default() += 1);
-                *self = Flows::Many(counts);
-            }
-            Flows::Many(counts) => {
-                part.iter().for_each(|flow| *counts.entry(in_order(flow)).or_default() += 1);
-            }
-        }
-    }
-    fn remove(&mut self, part: &[Flow]) {
-        match self {
-            // A client without any has left those of the other.
-            Flows::One(flows) if !part.is_empty() => flows.clear(),
-            Flows::One(_) => {}
-            Flows::Many(counts) => part.iter().for_each(|flow| take(counts, &in_order(flow))),
-        }
-    }
-    /// How many shares there are, at least.
-    fn len(&self) -> usize {
-        match self {
-            Flows::One(flows) => flows.len(),
-            Flows::Many(counts) => counts.len(),
-        }
-    }
-    /// Each share with how often it occurs, in order.
-    fn each(&self, mut tell: impl FnMut(Flow, u64)) {
-        match self {
-            Flows::One(flows) => {
-                flows
-                    .chunk_by(|one, other| in_order(one) == in_order(other))
-                    .for_each(|same| tell(same[0], same.len() as u64));
-            }
-            Flows::Many(counts) => counts
-                .iter()
-                .for_each(|((target, pod, share), count)| tell((*target, *pod, f64::from_bits(*share)), *count)),
-        }
-    }
-}
-
-fn in_order((target, pod, share): &Flow) -> (Option<NodeId>, PodId, u64) {
-    (*target, *pod, share.to_bits())
 }
 
 impl Part {
@@ -145,16 +74,18 @@ impl Part {
 /// Where a client's answered requests go.
 fn flows(client: &Client, backends: &Backends) -> Vec<Flow> {
     let target = |via| if client.seat == Seat::Outside { via } else { None };
-    let mut flows: Vec<Flow> = Vec::new();
     let picked = client.pool.picked();
+    let new = if picked > 0.0 { client.picks.good.len() } else { 0 };
+    let mut flows: Vec<Flow> = Vec::with_capacity(new + client.pool.open.len());
     if picked > 0.0 {
-        flows.extend(client.picks.good.iter().map(|(path, part)| (target(path.via), path.pod, part * picked)));
+        flows.extend(client.picks.good.iter().map(|(path, part)| Flow::new(target(path.via), path.pod, part * picked)));
     }
     for (open, part) in client.pool.parts() {
         if matches!(open.slot(backends), Slot::Live | Slot::Told) {
-            flows.push((target(open.path.via), open.path.pod, part));
+            flows.push(Flow::new(target(open.path.via), open.path.pod, part));
         }
     }
+    flows.sort_unstable();
     flows
 }
 
@@ -193,12 +124,12 @@ impl Tally {
     /// A client's part is another than it was.
     pub(super) fn replace(&mut self, seat: Seat, old: &Part, new: &Part) {
         if old != new {
-            self.remove(seat, old);
+            self.flows.replace(&old.flows, &new.flows);
+            self.subtract(seat, old);
             self.add(seat, new);
         }
     }
     fn add(&mut self, seat: Seat, part: &Part) {
-        self.flows.add(&part.flows);
         for (peril, share) in &part.bad {
             *self.bad.entry((*peril, share.to_bits())).or_default() += 1;
         }
@@ -216,7 +147,10 @@ impl Tally {
     }
     /// A client with this part is gone.
     pub(super) fn remove(&mut self, seat: Seat, part: &Part) {
-        self.flows.remove(&part.flows);
+        self.flows.replace(&part.flows, &[]);
+        self.subtract(seat, part);
+    }
+    fn subtract(&mut self, seat: Seat, part: &Part) {
         for (peril, share) in &part.bad {
             take(&mut self.bad, &(*peril, share.to_bits()));
         }
@@ -229,13 +163,22 @@ impl Tally {
         self.refilling.remove(&seat);
     }
 
+    /// Whether every pool stays as it is, whatever is sent.
+    pub(super) fn is_at_rest(&self) -> bool {
+        self.restless.is_empty() && self.refilling.is_empty()
+    }
+    /// Whether no new connection can be lost.
+    pub(super) fn is_safe(&self) -> bool {
+        self.bad.is_empty() && self.restless.is_empty()
+    }
     /// The clients that are looked at each time, in order.
+    #[inline]
     pub(super) fn restless(&self) -> Vec<Seat> {
-        self.restless.iter().copied().collect()
+        if self.restless.is_empty() { Vec::new() } else { self.restless.iter().copied().collect() }
     }
     /// Of the clients that open connections again those on a node, or all.
     pub(super) fn refilling(&self, at: Option<NodeId>) -> Vec<Seat> {
-        let due = |seat: &Seat| at.is_none() || seat.node().is_none() || seat.node() == at;
+        let due = |seat: &Seat| seat.minds(at);
         match at {
             Some(node) if self.refilling.contains(&Seat::Node(node)) => vec![Seat::Node(node)],
             Some(_) if matches!(self.refilling.first(), Some(Seat::Node(_))) => Vec::new(),
@@ -260,17 +203,7 @@ impl Tally {
     }
     /// Where answered requests go, by target and pod; all parts together are 1.
     pub(super) fn shares(&self) -> Arc<[Share]> {
-        let mut shares: Vec<Share> = Vec::with_capacity(self.flows.len());
-        self.flows.each(|(target, pod, share), count| {
-            let part = share * count as f64;
-            match shares.last_mut().filter(|last| (last.target, last.pod) == (target, pod)) {
-                Some(last) => last.part += part,
-                None => shares.push(Share { target, front: None, pod, part }),
-            }
-        });
-        let all: f64 = shares.iter().map(|share| share.part).sum();
-        shares.iter_mut().for_each(|share| share.part /= all);
-        shares.into()
+        self.flows.shares()
     }
 }
 

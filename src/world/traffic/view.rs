@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::Span;
+use crate::base::{Id, Span};
 use crate::engine::Dist;
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, SetId};
@@ -12,15 +12,31 @@ use crate::world::store::{Endpoint, Revision};
 /// The rules of all nodes that user traffic passes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Views {
-    rules: BTreeMap<(NodeId, AppId), View>,
-    /// The groups that look at them, so that no other group's intervals end when they change.
-    askers: BTreeMap<(NodeId, AppId), Vec<GroupId>>,
+    /// Each node's, in the order of their apps.
+    rules: BTreeMap<NodeId, Vec<Kept>>,
     /// What the routers of a tier's pods send requests by.
     routes: BTreeMap<(PodId, AppId), View>,
     /// The groups whose requests pass them.
     passing: BTreeMap<(PodId, AppId), Vec<GroupId>>,
     /// The revision of the slices that each router follows.
     follows: BTreeMap<PodId, Revision>,
+}
+
+/// Rules that are kept, and for whom.
+#[derive(Clone, Debug)]
+struct Kept {
+    app: AppId,
+    view: View,
+    /// The groups that look at them, so that no other group's intervals end when they change.
+    askers: Vec<GroupId>,
+}
+
+/// Where an app's rules stand among those of a node, or would. A node that asks all apps has each at its number.
+fn place(rules: &[Kept], app: AppId) -> Result<usize, usize> {
+    match rules.get(app.index()) {
+        Some(kept) if kept.app == app => Ok(app.index()),
+        Some(_) | None => rules.binary_search_by_key(&app, |kept| kept.app),
+    }
 }
 
 /// One node's rules for one app.
@@ -144,15 +160,20 @@ impl View {
 impl Views {
     /// The rules of a node for an app, if they are kept.
     pub(super) fn get(&self, node: NodeId, app: AppId) -> Option<&View> {
-        self.rules.get(&(node, app))
+        self.kept(node, app).map(|kept| &kept.view)
     }
     /// Keeps the rules of a node for an app from now on, for this group.
-    pub(super) fn want(&mut self, node: NodeId, app: AppId, group: GroupId, ctx: &Ctx<'_>) {
-        let askers = self.askers.entry((node, app)).or_default();
-        if let Err(place) = askers.binary_search(&group) {
-            askers.insert(place, group);
+    pub(super) fn want(&mut self, node: NodeId, app: AppId, group: GroupId, ctx: &Ctx<'_>) -> &View {
+        let rules = self.rules.entry(node).or_default();
+        let at = place(rules, app).unwrap_or_else(|at| {
+            rules.insert(at, Kept { app, view: anew(node, app, ctx.rules.revision(node), ctx), askers: Vec::new() });
+            at
+        });
+        let kept = &mut rules[at];
+        if let Err(place) = kept.askers.binary_search(&group) {
+            kept.askers.insert(place, group);
         }
-        self.rules.entry((node, app)).or_insert_with(|| anew(node, app, ctx.rules.revision(node), ctx));
+        &kept.view
     }
     /// What a router sends requests for an app by, if it is kept.
     pub(super) fn routes(&self, front: PodId, app: AppId) -> Option<&View> {
@@ -193,12 +214,11 @@ impl Views {
     }
     /// A kernel's rules end with its machine's power; what it has afterwards is read anew.
     pub(super) fn forget(&mut self, node: NodeId) {
-        self.rules.retain(|(kept, _), _| *kept != node);
-        self.askers.retain(|(kept, _), _| *kept != node);
+        self.rules.remove(&node);
     }
     /// The groups that look at a node's rules for one of these apps.
     pub(super) fn looking(&self, node: NodeId, apps: &[AppId]) -> Vec<GroupId> {
-        let askers = apps.iter().filter_map(|app| self.askers.get(&(node, *app)));
+        let askers = apps.iter().filter_map(|app| self.kept(node, *app)).map(|kept| &kept.askers);
         let mut groups: Vec<GroupId> = askers.flatten().copied().collect();
         groups.sort_unstable();
         groups.dedup();
@@ -207,10 +227,11 @@ impl Views {
     /// The apps whose rules on this node change when it moves from one revision of the slices to another.
     pub(super) fn touched(&self, node: NodeId, from: Revision, to: Revision, ctx: &Ctx<'_>) -> Vec<AppId> {
         let mut apps: Vec<AppId> = if from == Revision(0) {
-            self.of(node).collect()
+            self.of(node).iter().map(|kept| kept.app).collect()
         } else {
             let app = |pod| ctx.store.pods().app(pod);
-            let kept = |app: &AppId| self.rules.contains_key(&(node, *app));
+            let rules = self.of(node);
+            let kept = |app: &AppId| place(rules, *app).is_ok();
             ctx.store.endpoints_touched(from, to).map(app).filter(kept).collect()
         };
         apps.sort_unstable();
@@ -219,26 +240,26 @@ impl Views {
     }
     /// A node's rules move from one revision of the slices to another. Whether an app has its first endpoint with it.
     pub(super) fn advance(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &Ctx<'_>) -> bool {
+        let Some(rules) = self.rules.get_mut(&node) else { return false };
         if from == Revision(0) {
-            for app in self.of(node).collect::<Vec<AppId>>() {
-                self.rules.insert((node, app), anew(node, app, to, ctx));
-            }
+            rules.iter_mut().for_each(|kept| kept.view = anew(node, kept.app, to, ctx));
             return false;
         }
         // Whether each app's rules refused before; what one sync changes, it changes at once.
-        let mut refused: BTreeMap<AppId, bool> = BTreeMap::new();
+        let mut refused: Vec<(usize, bool)> = Vec::new();
         for pod in ctx.store.endpoints_touched(from, to) {
-            let app = ctx.store.pods().app(pod);
-            if let Some(view) = self.rules.get_mut(&(node, app)) {
-                refused.entry(app).or_insert_with(|| view.between || view.names_nobody());
+            let Ok(at) = place(rules, ctx.store.pods().app(pod)) else { continue };
+            let Kept { app, view, .. } = &mut rules[at];
+            if let Err(first) = refused.binary_search_by_key(&at, |(at, _)| *at) {
+                refused.insert(first, (at, view.between || view.names_nobody()));
                 view.falls_back = falls_back(node, ctx);
-                view.weight = weight(app, to, ctx);
-                view.set(pod, ctx.store.pods().endpoint_at(pod, to));
+                view.weight = weight(*app, to, ctx);
             }
+            view.set(pod, ctx.store.pods().endpoint_at(pod, to));
         }
         let mut first = false;
-        for (app, refused) in refused {
-            let Some(view) = self.rules.get_mut(&(node, app)) else { continue };
+        for (at, refused) in refused {
+            let view = &mut rules[at].view;
             view.between = refused && !view.names_nobody();
             first |= view.between;
         }
@@ -246,16 +267,18 @@ impl Views {
     }
     /// The apps whose rules on this node neither refuse nor forward.
     pub(super) fn between(&self, node: NodeId) -> Vec<AppId> {
-        self.of(node).filter(|app| self.rules.get(&(node, *app)).is_some_and(View::is_between)).collect()
+        self.of(node).iter().filter(|kept| kept.view.between).map(|kept| kept.app).collect()
     }
-    /// The nat table has followed the filter table.
-    pub(super) fn forward(&mut self, node: NodeId, app: AppId) {
-        if let Some(view) = self.rules.get_mut(&(node, app)) {
-            view.between = false;
-        }
+    /// A node's nat table has followed its filter table.
+    pub(super) fn forward(&mut self, node: NodeId) {
+        self.rules.get_mut(&node).into_iter().flatten().for_each(|kept| kept.view.between = false);
     }
-    fn of(&self, node: NodeId) -> impl Iterator<Item = AppId> + '_ {
-        self.rules.range((node, AppId(0))..=(node, AppId(u32::MAX))).map(|((_, app), _)| *app)
+    fn of(&self, node: NodeId) -> &[Kept] {
+        self.rules.get(&node).map_or(&[], Vec::as_slice)
+    }
+    fn kept(&self, node: NodeId, app: AppId) -> Option<&Kept> {
+        let rules = self.of(node);
+        place(rules, app).ok().map(|at| &rules[at])
     }
 }
 
