@@ -110,8 +110,12 @@ impl Draw {
 
     fn binomial_by_inversion(&mut self, n: u64, p: f64) -> u64 {
         let trials = n as f64;
-        let odds = p / (1.0 - p);
         let mut rest = self.unit();
+        // None has a chance of 1 - np at least; the margin is far beyond what floats round.
+        if rest < 1.0 - trials * p - 1e-9 {
+            return 0;
+        }
+        let odds = p / (1.0 - p);
         let mut term = libm::exp(trials * libm::log1p(-p));
         let mut k = 0;
         while rest >= term && k < n && term > 0.0 {

@@ -50,6 +50,7 @@ pub enum Dist {
 
 impl Dist {
     /// A value of this distribution.
+    #[inline]
     pub fn sample(&self, draw: &mut Draw) -> Span {
         match *self {
             Dist::Fixed(span) => span,
@@ -128,12 +129,38 @@ impl From<Dist> for Prepared {
 
 impl Prepared {
     /// A value of the distribution.
+    #[inline]
     pub(crate) fn sample(&self, draw: &mut Draw) -> Span {
         match self.dist {
-            Dist::LogNormal { median, .. } if self.sigma > 0.0 => times(median, libm::exp(self.sigma * draw.normal())),
+            Dist::LogNormal { median, .. } if self.sigma > 0.0 => times_exp(median, self.sigma * draw.normal()),
             dist => dist.sample(draw),
         }
     }
+}
+
+/// `span` times e to this power, rounded to the microsecond. Few digits of the power tell which microsecond that is, unless
+/// it lies right between two.
+fn times_exp(span: Span, power: f64) -> Span {
+    /// Up to so many microseconds the error of [`rough_exp`] stays below a tenth of the margin.
+    const LONGEST: f64 = 1e6;
+    const MARGIN: f64 = 1e-3;
+    let micros = span.as_nanos() as f64 * 1e-3 * rough_exp(power) + 0.5;
+    let whole = micros as u32;
+    match power.abs() <= 4.0 && micros < LONGEST && (MARGIN..1.0 - MARGIN).contains(&(micros - f64::from(whole))) {
+        true => Span::micros(whole.into()),
+        false => times(span, libm::exp(power)),
+    }
+}
+
+/// e to a power between -4 and 4, to ten digits, without a branch or a division: the series of a 16th of it, squared four
+/// times.
+fn rough_exp(power: f64) -> f64 {
+    let x = power / 16.0;
+    let (x2, x4) = (x * x, x * x * (x * x));
+    let low = (1.0 + x) + x2 * (1.0 / 2.0 + x * (1.0 / 6.0));
+    let middle = (1.0 / 24.0 + x * (1.0 / 120.0)) + x2 * (1.0 / 720.0 + x * (1.0 / 5_040.0));
+    let high = 1.0 / 40_320.0 + x * (1.0 / 362_880.0);
+    (0..4).fold(low + x4 * (middle + x4 * high), |root, _| root * root)
 }
 
 /// `share` of `span`, rounded down to the nanosecond.
@@ -154,7 +181,7 @@ fn log_normal(median: Span, p99: Span, sigmas: f64) -> Span {
     if p99 <= median || median.is_zero() {
         return median;
     }
-    times(median, libm::exp(sigma(median, p99) * sigmas))
+    times_exp(median, sigma(median, p99) * sigmas)
 }
 
 /// The deviation of the logarithm.
@@ -312,5 +339,17 @@ mod tests {
         assert_eq!(EXPONENTIAL.to_string(), "{ exponential = { base = \"1s\", mean = \"2s\" } }");
         assert_eq!(LOG_NORMAL.to_string(), "{ lognormal = { median = \"30s\", p99 = \"1m\" } }");
         assert_eq!(WEIBULL.to_string(), "{ weibull = { scale = \"10s\", shape = 1.500 } }");
+    }
+
+    #[test]
+    fn a_rough_power_gives_the_microsecond_of_the_exact_one() {
+        for step in -50_000..=50_000 {
+            let power = f64::from(step) / 1e4;
+            let exact = libm::exp(power);
+            assert!(power.abs() > 4.0 || (rough_exp(power) / exact - 1.0).abs() < 1e-10, "{power}");
+            for span in [Span::nanos(1_500), Span::millis(3), Span::secs(40), Span::FOREVER] {
+                assert_eq!(times_exp(span, power), times(span, exact), "{span} {power}");
+            }
+        }
     }
 }

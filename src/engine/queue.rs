@@ -34,6 +34,8 @@ const LEVELS: usize = 64_usize.div_ceil(DIGIT_BITS as usize);
 const SORT_AT_MOST: usize = 32;
 /// Above this length the bottom accepts new entries at its end only, or is split.
 const BOTTOM_AT_MOST: usize = 64;
+/// So many entries are moved aside one by one for an event that is soon due.
+const NEAR: usize = 8;
 /// An emptied bucket with room for more entries gives its memory back.
 const KEEP_CAPACITY: usize = 128;
 
@@ -123,6 +125,21 @@ impl<E: Copy> Queue<E> {
         seq
     }
 
+    /// Adds an event as if that had been done when only so many were [`pushed`](Queue::pushed): before those of its time
+    /// that came later. All events before `at` must have left, and none may be added before it.
+    pub(crate) fn push_as_of(&mut self, pushed: u64, at: Time, event: E) {
+        debug_assert!(self.next_time().is_none_or(|next| next >= at), "an event before {at:?} is pending");
+        let mut due = Vec::new();
+        while self.next_time() == Some(at) {
+            due.extend(self.pop());
+        }
+        let place = due.partition_point(|other| other.seq < pushed);
+        due.insert(place, Popped { at, seq: pushed, event });
+        for one in due {
+            self.push(at, one.event);
+        }
+    }
+
     /// Removes the earliest event.
     #[inline]
     pub fn pop(&mut self) -> Option<Popped<E>> {
@@ -185,7 +202,23 @@ impl<E: Copy> Queue<E> {
         }
     }
 
+    #[inline]
     fn insert_within(&mut self, entry: Entry<E>) {
+        let near = (self.head + NEAR).min(self.bottom.len() - 1);
+        if self.head == 0 || self.bottom[near].time <= entry.time {
+            return self.insert_far(entry);
+        }
+        // Most events are messages, due before nearly all that waits: they take the room of one that has left.
+        self.head -= 1;
+        let mut place = self.head;
+        while self.bottom[place + 1].time <= entry.time {
+            self.bottom[place] = self.bottom[place + 1];
+            place += 1;
+        }
+        self.bottom[place] = entry;
+    }
+
+    fn insert_far(&mut self, entry: Entry<E>) {
         if self.bottom.len() - self.head > BOTTOM_AT_MOST {
             self.split_bottom(entry.time);
             // The split moved at least the last entry away, which was later than this one.
@@ -544,5 +577,16 @@ mod tests {
     #[test]
     fn an_entry_with_a_word_of_event_takes_24_bytes() {
         assert_eq!(size_of::<Entry<u64>>(), 24);
+    }
+
+    #[test]
+    fn an_event_that_is_added_late_stands_where_it_would_have() {
+        let (mut queue, at) = (Queue::new(), Time::from_nanos(5));
+        queue.push(at, 'a');
+        let pushed = queue.pushed();
+        queue.push(Time::from_nanos(6), 'd');
+        queue.push(at, 'c');
+        queue.push_as_of(pushed, at, 'b');
+        assert_eq!(std::iter::from_fn(|| queue.pop()).map(|popped| popped.event).collect::<String>(), "abcd");
     }
 }

@@ -1,6 +1,6 @@
 //! What is counted over a run: etcd, the API, pods, steps of the plan.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::covered::Covered;
@@ -156,9 +156,11 @@ pub struct Figures {
     /// The last time that a pod became Ready.
     pub last_ready: Time,
     /// How many moves each pod stands for.
-    depth: Pages<PodId, u32>,
+    depth: Pages<PodId, u16>,
     /// Apps whose number of healthy pods has changed since the plan last moved on.
-    changed: BTreeSet<AppId>,
+    changed: Vec<AppId>,
+    /// The steps that have not ended, each with its place among all.
+    open: Vec<(Unit, usize)>,
     /// The demands on each app, by their places, once that was looked up.
     demands_on: Option<Arc<IdVec<AppId, Vec<usize>>>>,
 }
@@ -208,7 +210,8 @@ impl Figures {
             last_progress: Time::ZERO,
             last_ready: Time::ZERO,
             depth: Pages::new(),
-            changed: BTreeSet::new(),
+            changed: Vec::new(),
+            open: Vec::new(),
             demands_on: None,
         }
     }
@@ -239,15 +242,15 @@ impl Figures {
             Fact::PodGone { pod } => self.pod_gone(pod, store, demands, first),
             Fact::StepBegan { actor, unit, phase } => {
                 self.progress(heard.at);
+                self.open.push((unit, self.steps.len()));
                 self.steps.push(StepSpan { actor, unit, phase, start: heard.at, end: None });
             }
             Fact::StepEnded { actor, unit, phase } => {
                 self.progress(heard.at);
-                let same = |step: &&mut StepSpan| {
-                    step.actor == actor && step.unit == unit && step.phase == phase && step.end.is_none()
-                };
-                if let Some(step) = self.steps.iter_mut().rev().find(same) {
-                    step.end = Some(heard.at);
+                let same = |step: &StepSpan| step.actor == actor && step.phase == phase;
+                if let Some(last) = self.open.iter().rposition(|(of, place)| *of == unit && same(&self.steps[*place])) {
+                    let (_, place) = self.open.remove(last);
+                    self.steps[place].end = Some(heard.at);
                 }
             }
             Fact::RolloutStalled { app } => self.stalled.push((app, first)),
@@ -290,7 +293,7 @@ impl Figures {
     /// The plan has moved on; from here every app's pods count anew.
     fn progress(&mut self, now: Time) {
         self.last_progress = now;
-        for app in std::mem::take(&mut self.changed) {
+        for app in self.changed.drain(..) {
             self.apps[app].healthy_best = self.apps[app].healthy;
         }
     }
@@ -316,7 +319,9 @@ impl Figures {
     }
 
     fn healthy(&mut self, app: AppId, more: bool, first: First) {
-        self.changed.insert(app);
+        if let Err(place) = self.changed.binary_search(&app) {
+            self.changed.insert(place, app);
+        }
         let app = &mut self.apps[app];
         app.healthy = if more { app.healthy + 1 } else { app.healthy.saturating_sub(1) };
         app.fell = if more { app.fell } else { Some(first) };
@@ -328,12 +333,12 @@ impl Figures {
         app.created += 1;
         let moves = app.leaving.pop_front().map_or(0, |moves| moves + 1);
         app.moves_max = app.moves_max.max(u64::from(moves));
-        *self.depth.entry(pod, 0) = moves;
+        *self.depth.entry(pod, 0) = u16::try_from(moves).unwrap_or(u16::MAX);
     }
 
     fn pod_deleting(&mut self, pod: PodId, store: &Store, demands: &[Demand], first: First) {
         let object = store.pods().now(pod);
-        let moves = self.depth.get(pod).copied().unwrap_or(0);
+        let moves = self.depth.get(pod).copied().map_or(0, u32::from);
         self.apps[object.app].leaving.push_back(moves);
         if object.ready {
             self.healthy(object.app, false, first);
@@ -356,7 +361,7 @@ impl Figures {
     fn pod_gone(&mut self, pod: PodId, store: &Store, demands: &[Demand], first: First) {
         let object = store.pods().now(pod);
         if object.deleting.is_none() {
-            let moves = self.depth.get(pod).copied().unwrap_or(0);
+            let moves = self.depth.get(pod).copied().map_or(0, u32::from);
             self.apps[object.app].leaving.push_back(moves);
             if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
                 self.healthy(object.app, false, first);

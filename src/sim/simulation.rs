@@ -216,7 +216,8 @@ impl Simulation {
         Ok(simulation)
     }
 
-    /// The same run, whose outcome leaves out what no proof adds up: how long answers took, and the steps of the upgrade.
+    /// The same run, whose outcome leaves out what no proof adds up: how long answers took, how many are under way at the
+    /// end, and the steps of the upgrade.
     pub(crate) fn briefly(mut self) -> Simulation {
         self.brief = true;
         self.world.forgo_latencies();
@@ -271,7 +272,7 @@ impl Simulation {
     }
 
     /// Says how far it has come, and ends if that is wanted.
-    fn look_up(&self, watch: Watch<'_>) -> Result<(), InternalError> {
+    pub(super) fn look_up(&self, watch: Watch<'_>) -> Result<(), InternalError> {
         if let Some(progress) = watch.progress {
             progress(self.world.now().secs_f64());
         }
@@ -283,7 +284,13 @@ impl Simulation {
 
     /// How and when the plan has ended, if it has before the next event. A stall is dated by the plan alone, so that
     /// events of others, of traffic among them, do not move it.
+    #[inline]
     pub(super) fn ending(&mut self, next: Time) -> Option<(Time, Ending)> {
+        let goes_on = self.drivers.ended().is_none() && next <= self.figures.last_progress + self.stall_after;
+        if goes_on { None } else { self.end_or_stall(next) }
+    }
+
+    fn end_or_stall(&self, next: Time) -> Option<(Time, Ending)> {
         let now = self.world.now();
         if let Some(ended) = self.drivers.ended() {
             let ending = match ended {
@@ -318,9 +325,14 @@ impl Simulation {
             }
             None => {}
         }
-        let changes = self.world.take_changes();
-        if changes.is_something() {
-            self.drivers.something_changed(&changes, &mut self.world);
+        if self.world.has_changes() {
+            let changes = self.world.take_changes();
+            if changes.is_something() {
+                self.drivers.something_changed(&changes, &mut self.world);
+            }
+        }
+        if self.recorder.is_none() && self.world.effects().facts.is_empty() {
+            return Ok(());
         }
         self.hear(seq, pushed)
     }

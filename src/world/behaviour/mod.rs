@@ -141,6 +141,9 @@ pub struct Behaviour {
 
 impl Behaviour {
     /// The behaviour of this version of Kubernetes.
+    ///
+    /// Always inlined: most callers ask for one field.
+    #[inline(always)]
     pub fn of(version: Version) -> Behaviour {
         let since = |minor| version.at_least(1, minor);
         // Fixes that older minors got in a patch.

@@ -179,7 +179,9 @@ impl World {
             Event::Restored => self.restored(),
             Event::Joining(event) => self.joins.step(event, &mut ctx!(self)),
         }
-        self.settle_effects();
+        if !self.out.notices.is_empty() || !self.out.requests.is_empty() {
+            self.settle_effects();
+        }
         None
     }
 
@@ -346,10 +348,18 @@ impl World {
     pub fn lists_crowds(&mut self) {
         self.traffic.lists_crowds(&mut ctx!(self));
     }
+    /// Whether [`World::take_changes`] has anything.
+    pub(crate) fn has_changes(&self) -> bool {
+        self.changes.any || self.changes.are_of_machines()
+    }
     /// What has changed that an actor could see, since this was last asked.
     pub fn take_changes(&mut self) -> Changes {
         self.machines_changed += u64::from(self.changes.are_of_machines());
         std::mem::take(&mut self.changes)
+    }
+    /// Takes over what was asked for with another horizon.
+    pub(crate) fn lasts_as(&mut self, spec: Arc<Spec>) {
+        self.spec = spec;
     }
     /// Nobody will ask how long answers took.
     pub(crate) fn forgo_latencies(&mut self) {

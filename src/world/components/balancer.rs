@@ -93,6 +93,8 @@ impl Balancer {
 #[derive(Clone, Debug, Default)]
 pub struct Balancers {
     apps: IdVec<AppId, Option<Balancer>>,
+    /// The apps that have one.
+    balanced: Vec<AppId>,
     /// Machines, their lineage and group, in order of launch.
     machines: Vec<(NodeId, Name, Option<PoolId>)>,
     /// A node sync is due already.
@@ -112,7 +114,12 @@ impl Balancers {
         let empty = |spec: &ServiceBalancerSpec| Balancer { backends: Vec::new(), fail_open: spec.fail_open };
         let apps = ctx.spec.apps.iter().map(|app| app.balancer.as_ref().map(empty)).collect();
         let phase = ctx.draw(Purpose::Phase, Name::new("service-controller"), 0).span_below(NODE_SYNC);
-        Balancers { apps, syncs_from: Time::ZERO + phase, ..Balancers::default() }
+        Balancers {
+            apps,
+            syncs_from: Time::ZERO + phase,
+            balanced: ctx.spec.apps.ids().filter(|app| ctx.spec.apps[*app].balancer.is_some()).collect(),
+            ..Balancers::default()
+        }
     }
 
     /// Adds a machine.
@@ -153,7 +160,7 @@ impl Balancers {
     /// A Node object, or a pod's endpoint, has changed.
     pub fn nodes_changed(&mut self, ctx: &mut Ctx<'_>) {
         let Some((behaviour, _)) = self.controller else { return };
-        if self.due || self.apps.iter().all(Option::is_none) {
+        if self.due || self.balanced.is_empty() {
             return;
         }
         self.due = true;
@@ -300,8 +307,8 @@ impl Balancers {
 
     /// A node's rules, power or link have changed: checks of targets there may find something else now.
     pub fn node_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        for app in self.apps.ids() {
-            self.check(app, |target| target == Target::Node(node), ctx);
+        for place in 0..self.balanced.len() {
+            self.check(self.balanced[place], |target| target == Target::Node(node), ctx);
         }
     }
 

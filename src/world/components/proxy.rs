@@ -60,7 +60,7 @@ struct Proxy {
 /// All kube-proxies that are kept up.
 #[derive(Clone, Debug, Default)]
 pub struct Proxies {
-    nodes: IdVec<NodeId, Option<Proxy>>,
+    nodes: IdVec<NodeId, Option<Box<Proxy>>>,
 }
 
 impl Proxies {
@@ -77,7 +77,7 @@ impl Proxies {
             rest: Span::ZERO,
             rests_until: Time::ZERO,
         };
-        self.nodes.push(client.map(proxy))
+        self.nodes.push(client.map(proxy).map(Box::new))
     }
 
     /// The API client of a node's proxy, if it is kept up.

@@ -163,7 +163,7 @@ impl Store {
             return Err(ApiError::NotFound);
         }
         let (app, node) = (object.app, object.node);
-        if let Some(at) = self.of_app[app].iter().position(|other| *other == pod) {
+        if let Ok(at) = self.of_app[app].binary_search(&pod) {
             self.of_app[app].remove(at);
         }
         if let Some(node) = node {

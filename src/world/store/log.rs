@@ -9,9 +9,6 @@ use crate::world::ids::{NodeId, PodId};
 /// Log entries kept. Not more than old versions are kept of each kind: whoever can still resume can read all it missed.
 const WINDOW: usize = super::history::WINDOW;
 
-/// Entries at the end that are looked through one by one: mostly it is one of them that is asked for.
-const LAST_ENTRIES: usize = 8;
-
 /// A bounded log, oldest first.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Log {
@@ -93,13 +90,10 @@ impl Log {
     }
 
     /// What was touched after `from` up to and including `to`.
+    #[inline]
     pub(super) fn between(&self, from: Revision, to: Revision) -> impl Iterator<Item = Touched> + '_ {
-        let near = self.entries.iter().rev().take(LAST_ENTRIES).take_while(|entry| entry.revision > from).count();
-        let start = match near {
-            LAST_ENTRIES => self.entries.partition_point(|entry| entry.revision <= from),
-            few => self.entries.len() - few,
-        };
-        self.entries.range(start..).take_while(move |entry| entry.revision <= to).map(|entry| entry.touched)
+        let later = newest(&self.entries, |entry| entry.revision > from);
+        later.take_while(move |entry| entry.revision <= to).map(|entry| entry.touched)
     }
 
     /// The same of a node and the pods bound to it. However old `from` is: `None` only if some of it has left the log.
@@ -122,9 +116,25 @@ impl Log {
 
     /// Pods whose endpoint was touched after `from` up to and including `to`; a pod may come twice.
     pub(super) fn endpoints_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = PodId> + '_ {
-        let start = self.endpoints.partition_point(|(revision, _)| *revision <= from);
-        self.endpoints.range(start..).take_while(move |(revision, _)| *revision <= to).map(|(_, pod)| *pod)
+        let later = newest(&self.endpoints, |(revision, _)| *revision > from);
+        later.take_while(move |(revision, _)| *revision <= to).map(|(_, pod)| *pod)
     }
+}
+
+/// The items from the first new one on. It is sought from the end, where watchers mostly stand.
+#[inline]
+fn newest<T>(items: &VecDeque<T>, is_new: impl Fn(&T) -> bool) -> std::collections::vec_deque::Iter<'_, T> {
+    /// Who is further behind is found by halving.
+    const NEAR: usize = 32;
+    let mut start = items.len();
+    while start > 0 && is_new(&items[start - 1]) {
+        start -= 1;
+        if items.len() - start == NEAR {
+            start = items.partition_point(|item| !is_new(item));
+            break;
+        }
+    }
+    items.range(start..)
 }
 
 #[cfg(test)]

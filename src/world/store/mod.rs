@@ -243,6 +243,7 @@ impl Store {
     }
     /// What was written after `from` up to and including `to`, oldest first. `None`: the window has moved on, and a
     /// watcher at `from` must list again (410 Gone).
+    #[inline]
     pub fn touched(&self, from: Revision, to: Revision) -> Option<impl Iterator<Item = Touched> + '_> {
         self.reaches_back(from).then(|| self.log.between(from, to))
     }

@@ -111,6 +111,8 @@ impl End {
 #[derive(Clone, Copy, Debug)]
 struct Old {
     pod: PodId,
+    /// The pod was gone in the state after this one. Only then is it looked up when this one leaves.
+    went: bool,
     slot: Slot,
     leaving: Option<Leaving>,
 }
@@ -164,6 +166,11 @@ impl Pods {
         slot.ready_since = object.ready_since;
         (slot.phase, slot.ready) = (object.phase, object.ready);
         slot.end = End::of(leaving.is_some(), object.gone);
+        if object.gone
+            && let Some(old) = self.old.get_mut(slot.older.wrapping_sub(self.dropped) as usize)
+        {
+            old.went = true;
+        }
     }
 
     /// Changes at revision `at` what the EndpointSlices say of a pod.
@@ -184,17 +191,21 @@ impl Pods {
             }
             let position = self.dropped + self.old.len() as u32;
             let leaving = self.leaving(place);
-            self.old.push_back(Old { pod, slot: self.slots[place], leaving });
-            (self.slots[place].since, self.slots[place].older) = (short(at), position);
+            let slot = &mut self.slots[place];
+            self.old.push_back(Old { pod, went: slot.end.gone(), slot: *slot, leaving });
+            (slot.since, slot.older) = (short(at), position);
         }
         Some(place)
     }
 
     /// The oldest state leaves; with a pod's last one all of it that nobody can read.
     fn forget(&mut self) {
-        let Some(Old { pod, .. }) = self.old.pop_front() else { return };
+        let Some(Old { pod, went, .. }) = self.old.pop_front() else { return };
         let position = self.dropped;
         self.dropped += 1;
+        if !went {
+            return;
+        }
         let Some(place) = self.place(pod) else { return };
         let slot = self.slots[place];
         if slot.end.gone() && slot.endpoint == Endpoint::Absent && slot.older == position {
@@ -225,15 +236,22 @@ impl Pods {
         self.at(pod, Revision(self.since(pod)?.0.saturating_sub(1)))
     }
     /// The state as a watcher at `cursor` knows it; `None` if the pod did not exist by then.
-    #[inline]
+    #[inline(always)]
     pub fn at(&self, pod: PodId, cursor: Revision) -> Option<PodObject> {
-        match self.place(pod) {
-            Some(place) if self.slots[place].since <= short(cursor) => {
-                Some(self.object(pod, &self.slots[place], self.leaving(place)))
-            }
-            Some(place) => self.old_at(place, cursor).map(|old| self.object(pod, &old.slot, old.leaving)),
-            None => Some(self.given_up(pod)),
-        }
+        let Some(place) = self.place(pod) else { return Some(self.given_up(pod)) };
+        let (slot, leaving) = match &self.slots[place] {
+            slot if slot.since <= short(cursor) => (slot, self.leaving(place)),
+            _ => self.old_at(place, cursor).map(|old| (&old.slot, old.leaving))?,
+        };
+        Some(self.object(pod, slot, leaving))
+    }
+    /// Whether a pod has been running and Ready since `cursor`, and nothing was written of it.
+    #[inline]
+    pub(crate) fn is_steady(&self, pod: PodId, cursor: Revision) -> bool {
+        self.place(pod).is_some_and(|place| {
+            let slot = &self.slots[place];
+            slot.since <= short(cursor) && (slot.phase, slot.ready, slot.end) == (Phase::Running, true, End::Open)
+        })
     }
     /// What the EndpointSlices say of a pod.
     pub fn endpoint(&self, pod: PodId) -> Endpoint {

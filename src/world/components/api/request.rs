@@ -36,28 +36,47 @@ pub struct Pending {
 #[derive(Clone, Debug, Default)]
 pub struct Requests {
     next: u32,
-    items: BTreeMap<u32, Pending>,
+    /// The last ones, each at the place of its number: most are done before that is needed again.
+    recent: [Option<(u32, Pending)>; RECENT],
+    older: BTreeMap<u32, Pending>,
 }
+
+/// More than the drain of one node has under way.
+const RECENT: usize = 32;
 
 impl Requests {
     /// Adds a request.
+    #[inline]
     pub fn add(&mut self, pending: Pending) -> RequestId {
         let id = self.next;
         self.next += 1;
-        self.items.insert(id, pending);
+        if let Some((other, pending)) = self.recent[id as usize % RECENT].replace((id, pending)) {
+            self.older.insert(other, pending);
+        }
         RequestId(id)
     }
     /// A request, unless it is done.
+    #[inline]
     pub fn get_mut(&mut self, id: RequestId) -> Option<&mut Pending> {
-        self.items.get_mut(&id.0)
+        match &mut self.recent[id.0 as usize % RECENT] {
+            Some((recent, pending)) if *recent == id.0 => Some(pending),
+            Some(_) | None => self.older.get_mut(&id.0),
+        }
     }
     /// Ends a request.
+    #[inline]
     pub fn remove(&mut self, id: RequestId) -> Option<Pending> {
-        self.items.remove(&id.0)
+        match self.recent[id.0 as usize % RECENT].take_if(|(recent, _)| *recent == id.0) {
+            Some((_, pending)) => Some(pending),
+            None => self.older.remove(&id.0),
+        }
     }
     /// Requests under way that match, in order.
     pub fn matching(&self, wanted: impl Fn(&Pending) -> bool) -> Vec<RequestId> {
-        self.items.iter().filter(|(_, item)| wanted(item)).map(|(id, _)| RequestId(*id)).collect()
+        let all = self.older.iter().chain(self.recent.iter().flatten().map(|(id, pending)| (id, pending)));
+        let mut found: Vec<RequestId> = all.filter(|(_, item)| wanted(item)).map(|(id, _)| RequestId(*id)).collect();
+        found.sort_unstable();
+        found
     }
 }
 
@@ -82,7 +101,9 @@ mod tests {
         };
         let first = requests.add(pending.clone());
         assert!(requests.remove(first).is_some());
-        let second = requests.add(pending);
+        let second = requests.add(pending.clone());
+        let later: Vec<RequestId> = (0..2 * RECENT).map(|_| requests.add(pending.clone())).collect();
+        assert_eq!(requests.matching(|_| true), [vec![second], later].concat());
         assert_ne!(first, second);
         assert!(requests.get_mut(first).is_none());
         assert!(requests.get_mut(second).is_some());

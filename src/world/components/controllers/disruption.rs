@@ -97,6 +97,9 @@ fn census(asked: &BudgetSpec, cache: &Cache, desk: &Desk<'_>, ctx: &Ctx<'_>) -> 
 
 /// Queues the budget if its status is not what it should be.
 pub(super) fn check(budget: BudgetId, cache: &Cache, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+    if queue.has(Key::Budget(budget)) {
+        return;
+    }
     let Some((status, _)) = wanted(budget, cache, desk, ctx) else { return };
     if ctx.store.budgets().at(budget, desk.cursor) != Some(&status) {
         queue.add(Key::Budget(budget), desk, ctx);

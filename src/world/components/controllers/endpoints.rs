@@ -87,7 +87,7 @@ impl Endpoints {
         changed.sort_unstable();
         changed.dedup();
         let mut pods = Vec::new();
-        for pod in changed {
+        for pod in changed.drain(..) {
             let object = ctx.store.pods().at(pod, desk.cursor);
             let wanted = object.map_or(Endpoint::Absent, |object| wanted_endpoint(&object, desk, ctx));
             let written = self.written(pod);
@@ -96,6 +96,7 @@ impl Endpoints {
                 pods.push((pod, wanted));
             }
         }
+        self.apps[app].changed = changed;
         if pods.is_empty() {
             return;
         }

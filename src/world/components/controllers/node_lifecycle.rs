@@ -32,6 +32,13 @@ struct Watched {
     marks: bool,
 }
 
+impl Watched {
+    /// Whether it was heard of as Ready, and nothing is left to do for it.
+    fn is_well(&self) -> bool {
+        self.ready == Some(NodeReady::True) && !self.pods_left && !self.no_execute
+    }
+}
+
 const UNSEEN: Watched = Watched { ready: None, floor: Time::ZERO, no_execute: false, pods_left: false, marks: false };
 
 /// The controller.
@@ -117,13 +124,15 @@ impl NodeLifecycle {
         }
         self.tick = Time::NEVER;
         let mut counts = vec![(0, 0); self.zones.len()];
+        let mut queued = vec![false; self.nodes.len()];
+        self.zones.iter().flat_map(|zone| &zone.queue).for_each(|node| queued[node.index()] = true);
         for node in (0..self.nodes.len()).map(NodeId::from_index) {
             let watched = &self.nodes[node.index()];
             if watched.ready.is_none() {
                 continue;
             }
             let (zone, renews) = (desk.machines[node].zone, self.renews(node, ctx));
-            if self.is_well(node, renews) && counts.get(zone.index()).is_some() {
+            if renews && watched.is_well() && !queued[node.index()] && counts.get(zone.index()).is_some() {
                 counts[zone.index()].0 += 1;
                 continue;
             }
@@ -150,8 +159,7 @@ impl NodeLifecycle {
                     Eviction::Taints => true,
                     Eviction::Timeout => self.times_out(node, &object, ctx).is_some_and(|due| due <= ctx.now),
                 };
-                let waits = self.zones[zone].queue.contains(&node);
-                if due && !waits && !self.nodes[node.index()].no_execute {
+                if due && !queued[node.index()] && !self.nodes[node.index()].no_execute {
                     self.zones[zone].queue.push_back(node);
                 }
             }
@@ -265,7 +273,10 @@ impl NodeLifecycle {
         let later = ctx.now + Span::nanos(1);
         let retry = self.nodes.iter().any(|watched| watched.pods_left);
         let known = || (0..self.nodes.len()).filter(|at| self.nodes[*at].ready.is_some()).map(NodeId::from_index);
-        let detections = known().filter_map(|node| self.detection(node, desk, ctx)).min();
+        let detections = known()
+            .filter(|node| !ctx.pulses.is_beating(*node))
+            .filter_map(|node| self.detection(node, desk, ctx))
+            .min();
         let evictions = match self.eviction(ctx) {
             Eviction::Taints => None,
             Eviction::Timeout => known().filter_map(|node| self.times_out(node, desk.node(node, ctx)?, ctx)).min(),
@@ -300,17 +311,6 @@ impl NodeLifecycle {
         desk.node(node, ctx).filter(|object| object.ready != NodeReady::Unknown)?;
         let lost = self.nodes.get(node.index()).is_some_and(|watched| watched.ready == Some(NodeReady::Unknown));
         (!lost).then(|| self.deadline(node, ctx))
-    }
-
-    /// Whether a tick finds nothing to do for a node: it renews, and was heard of as Ready, and nothing is left to do.
-    fn is_well(&self, node: NodeId, renews: bool) -> bool {
-        let watched = &self.nodes[node.index()];
-        let ready = watched.ready == Some(NodeReady::True);
-        renews
-            && ready
-            && !watched.pods_left
-            && !watched.no_execute
-            && self.zones.iter().all(|zone| zone.queue.is_empty())
     }
 
     /// Whether it renews its lease, and more often than anybody would miss a renewal: no tick finds it silent.

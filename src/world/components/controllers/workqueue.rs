@@ -75,6 +75,11 @@ impl Workqueue {
             self.put(key, due, false, desk, ctx);
         }
     }
+    /// Whether adding this object would change nothing.
+    pub(super) fn has(&mut self, key: Key) -> bool {
+        let slot = self.slot(key);
+        if slot.busy > 0 { slot.dirty } else { slot.due != Time::NEVER && !slot.backing_off }
+    }
     /// Whether this object's turn is now; it leaves the queue.
     pub(super) fn take(&mut self, key: Key, now: Time) -> bool {
         let slot = self.slot(key);

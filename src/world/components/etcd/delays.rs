@@ -108,7 +108,8 @@ impl Settings {
         self.tick * u64::from(n)
     }
 
-    /// One-way delay of a message.
+    /// One-way delay of a message. Always inlined: the legs of one entry share most of their names.
+    #[inline(always)]
     pub(super) fn wire(&self, ctx: &Ctx<'_>, from: usize, to: usize, leg: Leg, ordinal: u64) -> Span {
         if from == to {
             return Span::ZERO;
@@ -118,9 +119,14 @@ impl Settings {
     }
 
     /// Time of a write to a member's disk; what else goes on there now decides of which kind it is.
+    #[inline]
     pub(super) fn fsync(&self, ctx: &Ctx<'_>, member: usize, disk: Disk, ordinal: u64) -> Span {
-        let busy = self.fsync_busy.filter(|_| ctx.runtimes.work(ctx.now));
-        busy.unwrap_or(self.fsync).sample(&mut ctx.draw(Purpose::Fsync, member_name(member).part(disk as u64), ordinal))
+        let busy = self.fsync_busy.as_ref().filter(|_| ctx.runtimes.work(ctx.now));
+        busy.unwrap_or(&self.fsync).sample(&mut ctx.draw(
+            Purpose::Fsync,
+            member_name(member).part(disk as u64),
+            ordinal,
+        ))
     }
 
     /// A randomised election time-out, in ticks: `election` to twice that less one, each equally likely. Source: etcd

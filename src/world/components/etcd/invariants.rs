@@ -150,6 +150,9 @@ impl History {
         if let Some(term) = log.term_at(upto).filter(|term| *term != own) {
             self.broken.get_or_insert(Broken::CommitOfOwnTerm { member: leader as u32, index: upto, term });
         }
+        if self.committed.goes_on(log, upto) {
+            return;
+        }
         let same = self.committed.common(log);
         if same < self.committed.last() {
             self.broken.get_or_insert(Broken::LeaderCompleteness { member: leader as u32, index: same + 1 });

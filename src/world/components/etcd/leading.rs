@@ -1,6 +1,6 @@
 //! What a leader knows: how far each follower is, and who has answered lately.
 
-use super::log::{Index, Term};
+use super::log::{Index, Term, keep_last_of};
 use crate::base::Time;
 
 /// How a leader's stream to a follower stands.
@@ -89,8 +89,7 @@ impl Stream {
     /// Forgets acknowledgements that have come, but the newest: its time is a sign of life.
     pub(super) fn prune(&mut self, now: Time) {
         self.matched = self.matched_at(now);
-        let done = self.acks.iter().take_while(|ack| ack.at <= now).count();
-        self.acks.drain(..done.saturating_sub(1));
+        keep_last_of(&mut self.acks, |ack| ack.at <= now);
     }
 }
 

@@ -33,6 +33,18 @@ pub(super) struct Log {
     writes: Vec<Write>,
 }
 
+/// Of the items at the front that are done only the last one stays.
+#[inline]
+pub(super) fn keep_last_of<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) {
+    let over = items.iter().take_while(|item| done(item)).count().saturating_sub(1);
+    match items[over..] {
+        _ if over == 0 => {}
+        [last] => items[0] = last,
+        _ => items.copy_within(over.., 0),
+    }
+    items.truncate(items.len() - over);
+}
+
 impl Log {
     /// The last index, entries on the wire included.
     pub(super) fn last(&self) -> Index {
@@ -101,8 +113,17 @@ impl Log {
     /// Forgets how long ago entries reached the disk. The newest of those on disk is kept: its arrival is the last
     /// sign of life of a leader.
     pub(super) fn prune(&mut self, now: Time) {
-        let done = self.writes.iter().take_while(|write| write.durable <= now).count();
-        self.writes.drain(..done.saturating_sub(1));
+        keep_last_of(&mut self.writes, |write| write.durable <= now);
+    }
+
+    /// Takes over the other log up to `upto` where that only goes on in the same term; whether it does. For a record that
+    /// no crash touches.
+    pub(super) fn goes_on(&mut self, other: &Log, upto: Index) -> bool {
+        let goes_on = self.runs == other.runs && (self.last..=other.last).contains(&upto);
+        if goes_on {
+            self.last = upto;
+        }
+        goes_on
     }
 
     /// Takes everything for durable: for a record that no crash touches.

@@ -2,7 +2,7 @@
 
 use super::delays::{Disk, Settings};
 use super::leading::LeaderState;
-use super::log::{Index, Log, Term};
+use super::log::{Index, Log, Term, keep_last_of};
 use super::membership::Set;
 use crate::base::{Span, Time, Version};
 use crate::world::messages::effects::Ctx;
@@ -244,8 +244,7 @@ impl Member {
         let before = self.disk.last().map_or(Time::ZERO, |(_, durable)| *durable);
         let durable =
             (at + settings.fsync(ctx, member, Disk::Ballot, u64::from(hard.term)).max(self.stall)).max(before);
-        let done = self.disk.iter().take_while(|(_, durable)| *durable <= at).count();
-        self.disk.drain(..done.saturating_sub(1));
+        keep_last_of(&mut self.disk, |(_, durable)| *durable <= at);
         self.disk.push((hard, durable));
         durable
     }

@@ -72,6 +72,19 @@ impl Config {
     pub(super) fn size(self) -> usize {
         self.voters.count_ones() as usize
     }
+    /// The least value that a majority of the voters do not exceed; nothing without voters.
+    #[inline]
+    pub(super) fn by_majority<T: Copy + Ord>(self, of: impl Fn(usize) -> T) -> Option<T> {
+        let mut voting = self.voting();
+        // Every write asks this, and nearly every group has three voters.
+        if let [Some(a), Some(b), Some(c), None] = [voting.next(), voting.next(), voting.next(), voting.next()] {
+            let (a, b, c) = (of(a), of(b), of(c));
+            return Some(a.min(b).max(a.max(b).min(c)));
+        }
+        let mut all: Vec<T> = self.voting().map(of).collect();
+        all.sort_unstable();
+        all.get(all.len() / 2).copied()
+    }
     /// Those that vote, in order.
     pub(super) fn voting(self) -> impl Iterator<Item = usize> {
         let mut left = self.voters;

@@ -125,6 +125,8 @@ pub struct Etcd {
     waiting: Vec<Waiting>,
     /// Room for the writes that one commit stores, kept between them.
     stored: Vec<(Index, Term, RequestId, bool)>,
+    /// The same for how far each member has acknowledged.
+    matched: Vec<Index>,
     history: History,
     shown: Shown,
     /// Configurations of the group, each with the entry that made it so, as far as committed.
@@ -174,6 +176,7 @@ impl Etcd {
             members: Vec::with_capacity(count),
             waiting: Vec::new(),
             stored: Vec::new(),
+            matched: Vec::new(),
             history: History::begin(leader, Config::of(count).voters, ctx.now),
             configs: vec![(0, Config::of(count))],
             changing: None,

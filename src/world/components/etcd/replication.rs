@@ -3,6 +3,8 @@
 //! Arrival, fsync and acknowledgement of each entry are drawn when it is sent, so the moment of its commit is known at
 //! once: a write in steady state is one event.
 
+use std::cmp::Reverse;
+
 use super::delays::{CATCH_UP_ENTRIES, CATCH_UP_PER_ENTRY, Disk, Leg, SNAPSHOT};
 use super::leading::{Ack, Flow};
 use super::log::{Index, Term};
@@ -167,16 +169,11 @@ impl Etcd {
         let Some(leading) = &self.members[leader].leading else { return Time::NEVER };
         let index = index.max(leading.first);
         let config = self.config(leader);
-        let mut times = [Time::NEVER; super::MEMBERS_MAX as usize];
-        for (time, member) in times.iter_mut().zip(config.voting()) {
-            *time = match member == leader {
-                true => self.members[leader].log.durable_from(index),
-                false => leading.streams[member].acked_from(index),
-            };
-        }
-        let times = &mut times[..config.size()];
-        times.sort_unstable();
-        times[config.size() / 2].max(self.own_disk(leader, index))
+        let held_from = |member: usize| match member == leader {
+            true => self.members[leader].log.durable_from(index),
+            false => leading.streams[member].acked_from(index),
+        };
+        config.by_majority(held_from).unwrap_or(Time::NEVER).max(self.own_disk(leader, index))
     }
 
     /// When a leader's own disk lets it take note of this entry's commit. A raft loop that waits for its disk hands no
@@ -212,12 +209,12 @@ impl Etcd {
             return;
         }
         leading.commit_armed = false;
-        let mut matched = [0; super::MEMBERS_MAX as usize];
-        for (slot, stream) in matched.iter_mut().zip(&leading.streams) {
-            *slot = stream.matched_at(ctx.now);
-        }
+        let mut matched = std::mem::take(&mut self.matched);
+        matched.clear();
+        matched.extend(leading.streams.iter().map(|stream| stream.matched_at(ctx.now)));
         matched[leader] = self.members[leader].log.durable(ctx.now);
         self.commit_matched(leader, &matched, ctx);
+        self.matched = matched;
         self.arm_commit(leader, ctx);
     }
 
@@ -257,10 +254,8 @@ impl Etcd {
     }
 }
 
-/// Up to where a majority of voters has acknowledged, by the index of each member. They are few: comparing each with all
-/// costs less than a sorted copy.
+/// Up to where a majority of voters has acknowledged, by the index of each member; one that has just been added has none.
 fn agreed(config: Config, matched: &[Index]) -> Index {
-    let majority = config.size() / 2 + 1;
-    let held = |index: &Index| config.voting().filter(|other| matched[*other] >= *index).count() >= majority;
-    config.voting().map(|member| matched[member]).filter(held).max().unwrap_or(0)
+    let held = config.by_majority(|member| Reverse(matched.get(member).copied().unwrap_or(0)));
+    held.map_or(0, |Reverse(index)| index)
 }

@@ -294,9 +294,11 @@ impl Kubelets {
             return;
         }
         let store = ctx.store;
-        let known = self.nodes[node].pods.clone();
+        let known = &self.nodes[node].pods;
         let others = store.pods_on(node).iter().filter(|pod| !known.contains(pod));
-        for pod in known.iter().chain(others) {
+        let is_news = |pod: &&PodId| !(self.workers.rests(**pod) && store.pods().is_steady(**pod, at));
+        let news: Vec<PodId> = known.iter().filter(is_news).chain(others).copied().collect();
+        for pod in &news {
             if let Some(object) = store.pods().at(*pod, at).filter(|object| object.node == Some(node)) {
                 self.pod_is(node, *pod, &object, ctx);
             }

@@ -58,6 +58,11 @@ impl Workers {
         !matches!(self.place(pod), Place::Nowhere)
     }
 
+    /// Whether it has one that rests.
+    pub(super) fn rests(&self, pod: PodId) -> bool {
+        matches!(self.place(pod), Place::Resting(_))
+    }
+
     /// A pod's worker, to change.
     pub(super) fn get_mut(&mut self, pod: PodId) -> Option<&mut Worker> {
         let place = match self.place(pod) {
