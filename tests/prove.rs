@@ -9,6 +9,8 @@ use rollproof::prove::compare::{Comparison, Variant, compare};
 use rollproof::prove::counterexample::with_faults;
 use rollproof::prove::placement::Aimed;
 use rollproof::prove::ranking::Figure;
+use rollproof::prove::shortcuts::Shortcuts;
+use rollproof::prove::singles::WHOLE;
 use rollproof::prove::tally::Tally;
 use rollproof::prove::{Ask, Failed, Journal, Manner, NoJournal, Proof, Reach, Work, ask, prove, prove_within};
 use rollproof::report::compare_text;
@@ -468,4 +470,51 @@ fn fail_fast_ends_with_the_first_batch_that_refutes_and_its_certificate_holds() 
     let kept = certificate(&plan, &ask, &first);
     let (again, asked) = kept.question().expect("it is ours");
     assert_eq!(kept.disagreement(&proved_in(&again, &asked, kept.manner())), None);
+}
+
+#[test]
+fn a_counterexample_is_shown_as_it_is_when_the_time_ends_while_it_is_made_smaller() {
+    let (plan, ask) = (masters(3, "[[node_pool]]\nname = \"w\"\ncount = 1\n"), asked(1, &["core"], &["etcd-quorum"]));
+    let stop = AtomicBool::new(false);
+    let progress = |what: &str, _, _| _ = stop.fetch_or(what.contains("smaller"), Ordering::Relaxed);
+    let over = || stop.load(Ordering::Relaxed);
+    let late = prove(
+        &plan,
+        &ask,
+        &mut Work { jobs: 2, progress: &progress, stop: &stop, over: &over, journal: &mut NoJournal },
+    );
+    let shrunk = |proof: Proof| proof.counterexample.expect("it is refuted").shrunk;
+    assert!(shrunk(late.expect("it answers")).is_empty() && !shrunk(proved(&plan, &ask)).is_empty());
+}
+
+#[test]
+fn many_apps_leave_a_counterexample_in_few_tries() {
+    let apps: String =
+        (0..60).map(|app| format!("[app.a{app}]\nreplicas = 1\ncpu = \"1m\"\nmemory = \"1Mi\"\n")).collect();
+    let plan = masters(3, &format!("[[node_pool]]\nname = \"w\"\ncount = 1\nupgrade = false\n{apps}"));
+    let found =
+        proved(&plan, &asked(1, &["etcd-member-stop"], &["etcd-quorum"])).counterexample.expect("it is refuted");
+    assert!(found.shrunk[0] == "without 60 of its 60 apps" && found.tries < 60, "{:?} {}", found.shrunk, found.tries);
+}
+
+/// Of more than 400,000 placements a fault is over when no app is the weaker for it.
+#[test]
+fn the_shortcuts_of_a_large_proof_find_what_its_sample_of_whole_runs_finds() {
+    let app = |app| {
+        format!(
+            "[app.a{app}]\nreplicas = 4\ncpu = \"10m\"\nmemory = \"1Mi\"\npre_stop = \"10s\"\non_sigterm = \"drain\"\n\
+             readiness = {{ period = \"2s\" }}\npdb = {{ max_unavailable = 1 }}\n"
+        )
+    };
+    let plan = masters_by(
+        Some("eks-managed"),
+        3,
+        &("[[node_pool]]\nname = \"w\"\ncount = 8\n".to_owned() + &(0..48).map(app).collect::<String>()),
+    );
+    let proof = proved(&plan, &Ask { bound: 0.5, ..asked(1, &["pod-delete", "pod-crash"], &[]) });
+    let (stage, found) = (&proof.stages[1], Shortcuts::of(&proof.batches));
+    assert!(stage.placements_before > Some(WHOLE) && stage.tally.runs < 2_000, "{:?}", stage.placements_before);
+    assert!(stage.tally.followed * 2 > stage.tally.runs, "{} of {}", stage.tally.followed, stage.tally.runs);
+    assert!(found.both_ways > 50 && found.missed_kinds.is_empty(), "{found:?}");
+    assert_eq!(found.refuted_until_over, found.refuted_to_the_end);
 }

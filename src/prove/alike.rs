@@ -3,7 +3,7 @@
 //! That a class is one is a judgement of ours, not a theorem: machines that look alike have each a luck of their own. So
 //! some of those that were left out, drawn evenly, are run all the same, and the report says what they came to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::instants::Beside;
 use super::placement::Aimed;
@@ -125,9 +125,12 @@ pub(super) struct Classes {
     targets: Vec<Target>,
     situations: BTreeMap<Situation, u32>,
     sorts: BTreeMap<Sort, u32>,
-    /// How many placements of each class there were.
-    met: BTreeMap<(usize, u32, u32, bool), u32>,
-    draws: Draws,
+    kinds: usize,
+    /// How many placements of each class there were: by sort of moment, then by situation, by whether the target's own app
+    /// changes, and by kind.
+    met: Vec<Vec<u32>>,
+    /// The numbers of the placements that were drawn and are still to come, the next one last.
+    drawn: Vec<u64>,
     /// Placements so far, and how many there will be.
     seen: u64,
     of: u64,
@@ -140,6 +143,8 @@ impl Classes {
         let places =
             aimed.iter().map(|one| (place_of(&mut kinds, one.kind.entry.name), place_of(&mut targets, one.target)));
         let aimed = places.collect();
+        let mut draw = Draws::new(seed, 1).at(0, Name::new("a check of alike faults"), 0);
+        let drawn: BTreeSet<u64> = (0..CHECKED).map(|_| draw.below(of)).collect();
         Classes {
             reach,
             likeness: likeness(spec),
@@ -147,8 +152,9 @@ impl Classes {
             targets,
             situations: BTreeMap::new(),
             sorts: BTreeMap::new(),
-            met: BTreeMap::new(),
-            draws: Draws::new(seed, 1),
+            kinds: kinds.len(),
+            met: Vec::new(),
+            drawn: drawn.into_iter().rev().collect(),
             seen: 0,
             of,
         }
@@ -156,7 +162,7 @@ impl Classes {
 
     /// What becomes of each fault at each of these moments, as the run is now.
     pub(super) fn lots(&mut self, run: &Simulation, moments: &[Moment<'_>]) -> Vec<Vec<Lot>> {
-        if self.reach == Reach::Every {
+        if self.reach == Reach::Every || moments.is_empty() {
             return vec![vec![Lot::Stands; self.aimed.len()]; moments.len()];
         }
         let scene = run.scene(&self.likeness);
@@ -166,14 +172,20 @@ impl Classes {
         for moment in moments {
             let sort = number(&mut self.sorts, sort(moment, &scene));
             let changing: Vec<AppId> = moment.beside.iter().flat_map(|beside| scene.apps_of(&beside.pods)).collect();
-            let own: Vec<bool> = self.targets.iter().map(|target| is_of(*target, &changing)).collect();
+            let class = |(target, situation): (&Target, &u32)| {
+                (*situation as usize * 2 + usize::from(is_of(*target, &changing))) * self.kinds
+            };
+            let classes: Vec<usize> = self.targets.iter().zip(&standing).map(class).collect();
+            self.met.resize(self.sorts.len(), Vec::new());
+            let met = &mut self.met[sort as usize];
+            met.resize(self.situations.len() * 2 * self.kinds, 0);
             let mut lots = Vec::with_capacity(self.aimed.len());
             for (kind, target) in &self.aimed {
+                let is_drawn = self.drawn.pop_if(|next| *next == self.seen).is_some();
                 self.seen += 1;
-                let drawn = self.draws.at(0, Name::new("a check of alike faults"), self.seen).below(self.of.max(1));
-                let met = self.met.entry((*kind, sort, standing[*target], own[*target])).or_default();
+                let met = &mut met[classes[*target] + kind];
                 *met += 1;
-                lots.push(match drawn < CHECKED {
+                lots.push(match is_drawn {
                     true => Lot::Checks,
                     false if self.of <= FEW || stands(*met) => Lot::Stands,
                     false => Lot::Alike,

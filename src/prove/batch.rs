@@ -178,7 +178,10 @@ impl<'a, 'w> Crew<'a, 'w> {
 
     /// Tells how far it is. Where it is known of how much, each piece that ends side by side from now on is told, too.
     pub(super) fn tell(&self, what: &str, done: u64, of: u64) {
-        *self.told.lock().unwrap_or_else(PoisonError::into_inner) = Told { what: what.to_owned(), done, of };
+        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        // What is run both ways was counted twice, and nobody is to hear a number after a greater one.
+        let done = if told.what == what && of > 0 { done.max(told.done) } else { done };
+        *told = Told { what: what.to_owned(), done, of };
         (self.work.progress)(what, done, of);
     }
 
@@ -190,7 +193,8 @@ impl<'a, 'w> Crew<'a, 'w> {
             Told::one_more(told, progress);
             result
         };
-        self.pool.install(|| pieces.par_iter().map(counted).collect())
+        // One piece may take a hundred times as long as the next: no thread keeps several to itself.
+        self.pool.install(|| pieces.par_iter().with_max_len(1).map(counted).collect())
     }
 
     pub(super) fn known_run(&self, name: &str) -> Option<Drawn> {
@@ -208,6 +212,11 @@ impl<'a, 'w> Crew<'a, 'w> {
         }
         self.over_after = self.over_after.or(Some(self.looks.saturating_sub(1)));
         Failed::Over
+    }
+
+    /// What some work has found, unless all work was stopped meanwhile.
+    pub(super) fn unless_stopped<T>(&mut self, found: Result<T, Failed>) -> Result<T, Failed> {
+        if self.work.stop.load(Ordering::Relaxed) { Err(self.stopped()) } else { found }
     }
 
     /// Whether the time that was given is over; no look at the clock that counts.
@@ -233,10 +242,7 @@ impl<'a, 'w> Crew<'a, 'w> {
             return Ok(known);
         }
         let ran = run(self);
-        if self.work.stop.load(Ordering::Relaxed) {
-            return Err(self.stopped());
-        }
-        let tally = ran?;
+        let tally = self.unless_stopped(ran)?;
         self.work.journal.keep(name, &tally).map_err(Failed::Journal)?;
         self.batches.push((name.to_owned(), tally.clone()));
         Ok(tally)
@@ -244,8 +250,8 @@ impl<'a, 'w> Crew<'a, 'w> {
 }
 
 /// What a batch found; nothing where the time was over before it ended.
-pub(super) fn in_time(tally: Result<Tally, Failed>) -> Result<Option<Tally>, Failed> {
-    match tally {
+pub(super) fn in_time<T>(found: Result<T, Failed>) -> Result<Option<T>, Failed> {
+    match found {
         Err(Failed::Over) => Ok(None),
         found => found.map(Some),
     }

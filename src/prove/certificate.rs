@@ -206,21 +206,26 @@ impl Certificate {
     /// How the search went about its question.
     pub fn manner(&self) -> Manner {
         let reach = if self.asked.every_placement { Reach::Every } else { Reach::Classes };
-        Manner { reach, fail_fast: self.asked.fail_fast, part: None }
+        Manner { reach, fail_fast: self.asked.fail_fast || self.seeks_its_refutation(), part: None }
     }
 
-    /// Asks this question of its scenario again, on the course that it was answered on.
+    /// Whether an older model has refuted the plan before its time was over. This one has other batches, and may need more
+    /// of them: it is given the time until it refutes the plan, too.
+    fn seeks_its_refutation(&self) -> bool {
+        self.is_of_older_model() && self.over_after.is_some() && self.verdict == name(Verdict::Refuted)
+    }
+
+    /// Asks this question of its scenario again, in the manner in which it was answered.
     ///
     /// # Errors
     /// When a run could not come to its end.
     pub fn prove_again(&self, plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, Failed> {
-        let course = Course::numbered(self.asked.course);
-        search::prove_on(course, plan, ask, self.manner(), work)
+        search::prove_within(plan, ask, self.manner(), work)
     }
 
     /// Whether the time was over at this look at the clock; the first is 0.
     pub fn was_over(&self, look: u64) -> bool {
-        self.over_after.is_some_and(|after| look >= after)
+        self.over_after.is_some_and(|after| look >= after) && !self.seeks_its_refutation()
     }
 
     /// What does not agree between this and its scenario, before anything is run again.

@@ -96,13 +96,17 @@ pub(super) fn shrunk(
     });
     let calm = (days, objective(&asked.objective));
     let mut shrink = Shrink::new((&plan.name, &plan.own), table, (witness.seed, &witness.law), (own, calm), stop);
-    let chain = shrink.as_found()?;
+    let mut finished = replayed(&shrink, witness, (stop, over))?;
+    let chain = shrink.as_found(&finished);
     // What does not replay as a file, which no search should find, is shown as it is.
     if chain.is_some() && small {
         match shrink.all() {
             Err(Failed::Stopped) if over() => {}
             ended => ended?,
         }
+    }
+    if !shrink.done().is_empty() {
+        finished = replayed(&shrink, witness, (stop, over))?;
     }
     let written = |keys: &FaultKeys| keys.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>();
     let plans_own = PlansOwn {
@@ -112,7 +116,7 @@ pub(super) fn shrunk(
         chain: chain.unwrap_or_default(),
         ordinary_s: witness.ordinary.as_ref().filter(|cost| !cost.lasts).map(|cost| cost.exposed as f64 / 1e9),
     };
-    shown(plan, &shrink, witness, plans_own)
+    shown(plan, (&shrink, &finished), witness, plans_own)
 }
 
 /// The plan's table with faults of a search, and the objective that it is held to, in so many words.
@@ -152,23 +156,39 @@ fn objective(objective: &Objective) -> Value {
     ])
 }
 
+/// The run as it stands, with its history. Late as it may be, what was found is shown.
+fn replayed(
+    shrink: &Shrink<'_>,
+    witness: &Witness,
+    (stop, over): (&AtomicBool, &dyn Fn() -> bool),
+) -> Result<Finished, Failed> {
+    let plan = shrink.plan(shrink.table()).map_err(|refused| broken(witness, refused.to_string()))?;
+    let run = |stop| {
+        let watch = Watch { trace: true, stop, ..Watch::default() };
+        caught(shrink.seed(), || witness.faults.clone(), || sim::run(&plan, shrink.seed(), watch))
+    };
+    match run(Some(stop)) {
+        Err(Failed::Stopped) if over() => run(None),
+        ran => ran,
+    }
+}
+
+fn broken(witness: &Witness, why: String) -> Failed {
+    Failed::Broken { why, seed: witness.seed, faults: witness.faults.clone(), never_healthy: false }
+}
+
 fn shown(
     plan: &Scenario,
-    shrink: &Shrink<'_>,
+    (shrink, finished): (&Shrink<'_>, &Finished),
     witness: &Witness,
     plans_own: PlansOwn,
 ) -> Result<Counterexample, Failed> {
-    let broken =
-        |why: String| Failed::Broken { why, seed: witness.seed, faults: witness.faults.clone(), never_healthy: false };
-    let small = shrink.plan(shrink.table()).map_err(|refused| broken(refused.to_string()))?;
-    let watch = Watch { trace: true, ..Watch::default() };
-    let finished = caught(shrink.seed(), || witness.faults.clone(), || sim::run(&small, shrink.seed(), watch))?;
     let reason = finished.outcome.reasons.iter().find(|reason| reason.law == witness.law);
     let Some(reason) = reason else {
         let what = "a run that branched off differs from the run that had its fault from the start";
-        return Err(broken(format!("{what} ({}, {})", witness.digest, finished.outcome.digest)));
+        return Err(broken(witness, format!("{what} ({}, {})", witness.digest, finished.outcome.digest)));
     };
-    let chain = explain::reason(&finished, reason);
+    let chain = explain::reason(finished, reason);
     let about = format!("{} in {}", reason.message, plan.name);
     Ok(Counterexample {
         scenario: file(&about, shrink),
@@ -178,7 +198,7 @@ fn shown(
         at_s: reason.at_s,
         message: reason.message.clone(),
         chain,
-        transcript: transcript(&finished, reason.at_s),
+        transcript: transcript(finished, reason.at_s),
         shrunk: shrink.done().to_vec(),
         tries: shrink.tries(),
         digest: finished.outcome.digest.clone(),

@@ -10,7 +10,7 @@ use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
 
 /// How long before and after a change a fault strikes.
-const BESIDE: Span = Span::millis(1);
+pub(super) const BESIDE: Span = Span::millis(1);
 /// A phase that is shorter has neither a middle nor an end worth telling from its start.
 const SHORT: Span = Span::millis(100);
 

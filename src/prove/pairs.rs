@@ -11,14 +11,13 @@ use super::alike::{Classes, Lot, Moment, Reach};
 use super::batch::{Crew, Failed, Ran, added, caught, in_time};
 use super::placement::Aimed;
 use super::quiet_day::QuietDays;
-use super::search::Course;
 use super::singles::seen;
 use super::tally::{Sum, Tally};
 use crate::base::{Name, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
 use crate::scenario::Scenario;
-use crate::sim::{Begun, Calm, Ends, Held, Simulation};
+use crate::sim::{Begun, Calm, Held, Simulation};
 
 /// First faults in a batch.
 const BATCH: usize = 16;
@@ -58,14 +57,14 @@ struct First {
 pub(super) fn pairs(
     plan: &Scenario,
     (seed, days): (u64, &QuietDays),
-    (aimed, (reach, course)): (&[Aimed], (Reach, Course)),
+    (aimed, reach): (&[Aimed], Reach),
     crew: &mut Crew<'_, '_>,
 ) -> Result<Pairs, Failed> {
-    let calm = match (reach, course) {
-        (Reach::Classes, Course::Third) => caught(seed, Vec::new, || Calm::of(plan, seed))?,
-        (Reach::Classes, Course::First | Course::Second) | (Reach::Every, _) => None,
+    let calm = match reach {
+        Reach::Classes => caught(seed, Vec::new, || Calm::of(plan, seed))?,
+        Reach::Every => None,
     };
-    let calm = calm.as_ref().map(|calm| (calm, course.ends()));
+    let calm = calm.as_ref();
     let mut classes = Classes::new(reach, aimed, &plan.spec, seed, u64::MAX);
     let mut run = caught(seed, Vec::new, || Simulation::new(plan, seed, false))?;
     let (mut sum, mut number, mut complete, mut instants, mut firsts) = (Sum::default(), 0, true, 0, 0);
@@ -132,8 +131,8 @@ struct Ground<'a> {
     plan: &'a Scenario,
     seed: u64,
     days: &'a QuietDays,
-    /// The plan without a fault, and what ends a run, where runs are followed.
-    calm: Option<(&'a Calm, Ends)>,
+    /// The plan without a fault, where runs are followed.
+    calm: Option<&'a Calm>,
     aimed: &'a [Aimed],
     reach: Reach,
     stop: &'a AtomicBool,
@@ -186,6 +185,11 @@ impl Ground<'_> {
         let keys = || vec![one.keys(&self.plan.spec), other.keys(&self.plan.spec)];
         let calm = self.calm.filter(|_| !self.checks(*at, second, begun));
         let faults = [(one, *at), (&other, begun.at)];
-        caught(self.seed, keys, || seen(run, &faults, (self.plan, self.days), calm, self.stop))
+        let branch = || {
+            let mut run = run.clone();
+            run.add_fault(other.clone(), Some(begun.at));
+            run
+        };
+        caught(self.seed, keys, || seen(branch, &faults, (self.plan, self.days), calm, self.stop))
     }
 }

@@ -5,7 +5,7 @@
 //! yardstick.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use super::cost::Cost;
 use super::outage;
@@ -34,13 +34,20 @@ pub(super) fn gives_exposure(plan: &Scenario, faults: u32) -> bool {
 /// What a plan is held to with faults, beside their ordinary cost.
 pub(super) struct QuietDays {
     /// The cluster at rest: before the upgrade, and after it.
-    at_rest: Vec<Scenario>,
+    at_rest: Vec<AtRest>,
     /// The objective of the plan with these faults.
     objective: Objective,
     /// Laws whose bound the scenario itself gives for faults: no day excuses their breach.
     own: BTreeSet<&'static str>,
     /// What single faults cost, by kind and target.
     known: Mutex<BTreeMap<String, Cost>>,
+}
+
+/// The cluster at rest under one version.
+struct AtRest {
+    plan: Scenario,
+    /// How its days begin, by seed from 1: placing all pods costs more than a day with a fault.
+    dawns: [OnceLock<Result<Simulation, InternalError>>; DAYS.0],
 }
 
 impl QuietDays {
@@ -86,7 +93,7 @@ impl QuietDays {
 
     /// The same for a smaller plan.
     pub(super) fn of_smaller(&self, plan: &Scenario) -> QuietDays {
-        let versions = self.at_rest.iter().map(|rest| rest.spec.control_plane.from);
+        let versions = self.at_rest.iter().map(|rest| rest.plan.spec.control_plane.from);
         QuietDays {
             at_rest: versions.map(|version| at_rest(plan, version)).collect(),
             objective: self.objective.clone(),
@@ -110,7 +117,7 @@ impl QuietDays {
 
     /// What these faults cost on an ordinary day, in the same distance from each other.
     pub(super) fn cost(&self, faults: &[(&FaultSpec, Time)]) -> Result<Cost, InternalError> {
-        let spec = &self.at_rest[0].spec;
+        let spec = &self.at_rest[0].plan.spec;
         let alike: Vec<Vec<Target>> =
             faults.iter().map(|(fault, _)| Aimed::alike(fault.kind, fault.target, spec)).collect();
         let name = match faults {
@@ -132,7 +139,7 @@ impl QuietDays {
             // One luck for a whole round: what stands where is the luck's doing, and each place is to be hit.
             let round = day / alike.iter().map(Vec::len).max().unwrap_or(1);
             let hit = faults.iter().enumerate().map(at_target).collect();
-            watch(rest, (round as u64 + 1, day as u64), hit, &mut cost)?;
+            watch(rest, (round, day as u64), hit, &mut cost)?;
         }
         if let Some(name) = name {
             self.known.lock().unwrap_or_else(PoisonError::into_inner).insert(name, cost.clone());
@@ -143,8 +150,8 @@ impl QuietDays {
 
 /// One day with these faults, added to what is known of their cost.
 fn watch(
-    rest: &Scenario,
-    (seed, day): (u64, u64),
+    AtRest { plan: rest, dawns }: &AtRest,
+    (round, day): (usize, u64),
     faults: Vec<(FaultSpec, Time)>,
     cost: &mut Cost,
 ) -> Result<(), InternalError> {
@@ -157,10 +164,10 @@ fn watch(
     let faults: Vec<(FaultSpec, Time)> = faults.into_iter().map(at_rest).collect();
     let over = faults.iter().map(|(fault, at)| *at + fault.lasting.unwrap_or_default()).max().unwrap_or(begin);
     let rest = until(rest, over.since(Time::ZERO) + settles_within(&rest.spec) + outage::kept_for(&rest.spec));
-    let mut run = match Simulation::new(&rest, seed, false) {
+    let mut run = match dawns[round].get_or_init(|| Simulation::new(&rest, round as u64 + 1, false)) {
         // What is no healthy cluster under the other version has no ordinary day under it.
         Err(InternalError::NeverHealthy(_)) => return Ok(()),
-        run => run?,
+        dawn => dawn.as_ref().map_err(Clone::clone)?.lasting_as(&rest),
     };
     faults.into_iter().for_each(|(fault, at)| run.add_fault(fault, Some(at)));
     run.reach(&rest, |_| false)?;
@@ -173,7 +180,7 @@ fn watch(
 }
 
 /// The cluster at rest under one version: nobody upgrades it, and nothing else befalls it.
-fn at_rest(plan: &Scenario, version: Version) -> Scenario {
+fn at_rest(plan: &Scenario, version: Version) -> AtRest {
     let mut rest = plan.clone();
     let mut spec = (*plan.spec).clone();
     (spec.control_plane.from, spec.control_plane.to) = (version, version);
@@ -181,7 +188,9 @@ fn at_rest(plan: &Scenario, version: Version) -> Scenario {
     rest.strategy = Chosen::plain(&NONE);
     rest.rollouts.clear();
     rest.faults.clear();
-    rest
+    // Nobody writes it as a file, and every day would copy it.
+    rest.table.entries.clear();
+    AtRest { plan: rest, dawns: Default::default() }
 }
 
 /// The same, watched for so long.

@@ -65,8 +65,8 @@ pub struct Proof {
     /// After how many looks at the clock the time that was given was over, if it was, for a certificate.
     #[serde(skip)]
     pub over_after: Option<u64>,
-    /// What each batch found, in order, for a certificate.
-    #[serde(skip)]
+    /// What each batch found, in order, for a certificate. The JSON has what they say of the shortcuts.
+    #[serde(rename = "shortcuts", serialize_with = "super::shortcuts::written")]
     pub batches: Vec<(String, Tally)>,
 }
 

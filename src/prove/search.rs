@@ -1,13 +1,11 @@
 //! The search: no fault over seeds; one fault, enumerated; faults at random moments over seeds; pairs, enumerated.
 
-use std::sync::atomic::AtomicBool;
-
 use super::alike::{Manner, Reach};
 use super::ask::Ask;
-use super::batch::{Crew, Failed, Work, caught};
+use super::batch::{Crew, Failed, Work, in_time};
 use super::checks::{self, Finding};
 use super::counterexample::{self, Counterexample};
-use super::instants::Instants;
+use super::forks::Ground;
 use super::objective::held_to;
 use super::outage::{self, Term};
 use super::placement::Aimed;
@@ -21,8 +19,8 @@ use crate::engine::fingerprint;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws::{self, Completion};
 use crate::scenario::Scenario;
+use crate::sim::MODEL_VERSION;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, Ends, MODEL_VERSION, Watch};
 use crate::statistics::sequential::RateTest;
 
 /// The seed whose draws an enumeration has.
@@ -31,10 +29,9 @@ pub const ENUMERATED_SEED: u64 = 1;
 /// Seeds without a fault, about, before who waits for the first refutation learns what one fault does.
 const GLANCE: u64 = 32;
 
-static GOES_ON: AtomicBool = AtomicBool::new(false);
-
 /// How a search goes about its runs. Verdicts do not depend on it; which runs there are, and how long they go on, does, and
-/// with them the digests of a certificate.
+/// with them the digests of a certificate. Only the newest is taken: certificates of the others are of older models, whose
+/// questions are asked anew.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Course {
     /// All seeds without a fault come first, and every run that refutes the plan goes on to its end.
@@ -49,20 +46,6 @@ pub enum Course {
 impl Course {
     /// That of new searches.
     pub const NEWEST: Course = Course::Third;
-
-    /// The course of this number in a certificate.
-    pub(super) fn numbered(number: u32) -> Course {
-        match number {
-            1 => Course::First,
-            2 => Course::Second,
-            _ => Course::Third,
-        }
-    }
-
-    /// What ends a run of one fault before the end of the plan.
-    pub(super) fn ends(self) -> Ends {
-        Ends { broken: self != Course::First, by_remains: self == Course::Third }
-    }
 }
 
 /// What a search has and finds.
@@ -70,7 +53,6 @@ struct Search<'s, 'a, 'w> {
     plan: &'s Scenario,
     ask: &'s Ask,
     manner: Manner,
-    course: Course,
     terms: Vec<Term>,
     /// What the plan is held to by number of faults, from 1, and what they cost on an ordinary day.
     days: Vec<(Scenario, QuietDays)>,
@@ -95,17 +77,6 @@ pub fn prove(plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, F
 /// # Errors
 /// When a run could not come to its end.
 pub fn prove_within(plan: &Scenario, ask: &Ask, manner: Manner, work: &mut Work<'_>) -> Result<Proof, Failed> {
-    prove_on(Course::NEWEST, plan, ask, manner, work)
-}
-
-/// The same, on an older course, too.
-pub(super) fn prove_on(
-    course: Course,
-    plan: &Scenario,
-    ask: &Ask,
-    manner: Manner,
-    work: &mut Work<'_>,
-) -> Result<Proof, Failed> {
     let checks = if ask.statics { checks::all(plan) } else { Vec::new() };
     let terms = outage::terms(plan);
     let day = |faults| {
@@ -115,8 +86,7 @@ pub(super) fn prove_on(
     };
     let days = (1..=ask.faults).map(day).collect();
     let crew = Crew::new(work)?.of_part(manner.part);
-    let mut search =
-        Search { plan, ask, manner, course, terms, days, stages: Vec::new(), during: None, unplaced: None, crew };
+    let mut search = Search { plan, ask, manner, terms, days, stages: Vec::new(), during: None, unplaced: None, crew };
     search.run()?;
     let witness = search.stages.iter().find_map(|stage| stage.tally.first.as_ref().map(|first| (stage.faults, first)));
     let counterexample = match witness {
@@ -124,16 +94,14 @@ pub(super) fn prove_on(
         // Whoever joins the parts shows one.
         Some(_) if manner.part.is_some() => None,
         Some((faults, witness)) => {
-            let late = search.crew.is_late();
-            let small = !late && !manner.fail_fast;
+            let small = !search.crew.is_late() && !manner.fail_fast;
             if small {
                 search.crew.tell("making the counterexample smaller", 0, 0);
             }
             let days = with_faults(&search.days, faults);
             let held = days.map_or_else(|| held_to(plan, ask, 0, &search.terms), |(held, _)| held.clone());
             let days = days.map(|(_, days)| days);
-            // Late as it is, what was found is shown.
-            let stop = if late { &GOES_ON } else { search.crew.stop() };
+            let stop = search.crew.stop();
             Some(counterexample::shrunk((plan, held), days, witness, (small, stop, search.crew.over()))?)
         }
     };
@@ -148,7 +116,7 @@ fn with_faults(days: &[(Scenario, QuietDays)], faults: u32) -> Option<&(Scenario
 impl Search<'_, '_, '_> {
     fn run(&mut self) -> Result<(), Failed> {
         let weighs = self.ask.faults_per_hour.is_some();
-        let hurries = self.course != Course::First && self.manner.fail_fast && self.ask.faults > 0 && !weighs;
+        let hurries = self.manner.fail_fast && self.ask.faults > 0 && !weighs;
         let mut calm = Sampling::default();
         if hurries {
             self.sample(&mut calm, 0, GLANCE)?;
@@ -187,18 +155,11 @@ impl Search<'_, '_, '_> {
     /// One fault, at each moment of the run without any.
     fn singles(&mut self) -> Result<(), Failed> {
         let (one, days) = &self.days[0];
-        let watch = Watch { trace: true, ..Watch::default() };
-        let calm = caught(ENUMERATED_SEED, Vec::new, || sim::run(one, ENUMERATED_SEED, watch))?;
-        let instants = calm.trace.as_ref().map(|trace| Instants::of(&calm.outcome, trace)).unwrap_or_default();
-        self.during = Some(instants.during);
         let aimed = Aimed::in_service(&self.ask.kinds, &self.plan.spec);
-        let found = singles::singles(
-            one,
-            (ENUMERATED_SEED, days),
-            (&aimed, self.manner, self.course),
-            &instants,
-            &mut self.crew,
-        )?;
+        let ground = Ground::survey((one, days), ENUMERATED_SEED, (&aimed, self.manner.reach), self.crew.stop());
+        let Some(ground) = in_time(self.crew.unless_stopped(ground))? else { return Ok(()) };
+        self.during = Some(ground.instants.during);
+        let found = singles::singles(&ground, self.manner, &mut self.crew)?;
         if found.complete && found.tally.runs == 0 {
             self.unplaced = Some(match aimed.is_empty() {
                 true => "the kinds that were asked for find no target in this cluster",
@@ -219,8 +180,7 @@ impl Search<'_, '_, '_> {
             return Ok(());
         }
         let (two, days) = &self.days[1];
-        let how = (self.manner.reach, self.course);
-        let found = pairs::pairs(two, (ENUMERATED_SEED, days), (&aimed, how), &mut self.crew)?;
+        let found = pairs::pairs(two, (ENUMERATED_SEED, days), (&aimed, self.manner.reach), &mut self.crew)?;
         self.stages.push(Stage::pairs(found));
         Ok(())
     }
@@ -412,6 +372,7 @@ fn finding(verdict: Verdict, ask: &Ask, stages: &[Stage], counterexample: Option
             format!("{with}, {}{}", found.plans_own.message, beside(found))
         }
         (Verdict::Refuted, None) => "a run refutes it".to_owned(),
+        (Verdict::Holds, _) if ask.faults == 0 => format!("nothing found against it without a fault, in {runs} runs"),
         (Verdict::Holds, _) => {
             format!("nothing found against it with up to {}, in {runs} runs", plural(ask.faults, "fault"))
         }

@@ -16,10 +16,14 @@ use crate::fault::CATALOG;
 use crate::observe::laws;
 use crate::scenario::{self, Own, Refused, Scenario};
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, Outcome, Watch};
+use crate::sim::{self, Finished, Outcome, Watch};
 
 /// Runs that shrinking may take.
 const TRIES: u64 = 600;
+/// Events that they may have together: some seconds' work, however large the cluster.
+const EVENTS: u64 = 8_000_000;
+/// Of more apps than this, many are left out at a time.
+const FEW_APPS: usize = 8;
 
 /// Kinds from the simplest to the hardest: one process, one pod, one machine, many.
 const SIMPLER: [&str; 12] = [
@@ -48,6 +52,7 @@ pub(super) struct Shrink<'s> {
     /// Faults of the scenario itself, which stand before those of the search and are left alone.
     own: usize,
     tries: u64,
+    events: u64,
     done: Vec<String>,
     /// How many of these were joined with an earlier one.
     joined: usize,
@@ -101,6 +106,7 @@ impl<'s> Shrink<'s> {
             law: law.to_owned(),
             own,
             tries: 0,
+            events: 0,
             done: Vec::new(),
             joined: 0,
             mechanism: None,
@@ -138,24 +144,32 @@ impl<'s> Shrink<'s> {
         edit::below(&self.table, &keys(&["fault"])).len() - self.own
     }
 
-    /// The chain of causes of the run that was found; nothing where it does not fail as it stands.
-    pub(super) fn as_found(&mut self) -> Result<Option<Vec<String>>, Failed> {
-        let table = self.table.clone();
-        let Some(found) = self.fails(&table)? else { return Ok(None) };
-        self.mechanism = mechanism(&found);
-        self.holds = self.holds_without_faults(&table)?;
-        let chain = self.chain(&table)?;
-        self.ends = ends(&chain);
-        Ok(Some(chain))
+    fn is_spent(&self) -> bool {
+        self.tries >= TRIES || self.events >= EVENTS
+    }
+
+    /// Takes note of the run that was found, with its history; its chain of causes, or nothing where it does not fail as it
+    /// stands.
+    pub(super) fn as_found(&mut self, found: &Finished) -> Option<Vec<String>> {
+        (self.tries, self.events) = (1, found.outcome.events);
+        let chain = self.chain(found);
+        (self.mechanism, self.ends) = (mechanism(&found.outcome), ends(&chain));
+        self.breaks(&found.outcome).then_some(chain)
     }
 
     /// The chain of causes that led to the breach.
-    fn chain(&self, table: &Table) -> Result<Vec<String>, Failed> {
-        let Ok(plan) = self.plan(table) else { return Ok(Vec::new()) };
+    fn chain(&self, finished: &Finished) -> Vec<String> {
+        let reason = finished.outcome.reasons.iter().find(|reason| reason.law == self.law);
+        reason.map(|reason| explain::reason(finished, reason)).unwrap_or_default()
+    }
+
+    /// Whether that chain begins and ends as the one that was found.
+    fn has_same_causes(&mut self, table: &Table) -> Result<bool, Failed> {
+        let Ok(plan) = self.plan(table) else { return Ok(false) };
         let watch = Watch { trace: true, stop: Some(self.stop), ..Watch::default() };
         let finished = caught(self.seed, Vec::new, || sim::run(&plan, self.seed, watch))?;
-        let reason = finished.outcome.reasons.iter().find(|reason| reason.law == self.law);
-        Ok(reason.map(|reason| explain::reason(&finished, reason)).unwrap_or_default())
+        self.events += finished.outcome.events;
+        Ok(ends(&self.chain(&finished)) == self.ends)
     }
 
     /// Whether the plan meets what is asked of it when none of the search's faults strikes.
@@ -195,7 +209,10 @@ impl<'s> Shrink<'s> {
         let Ok(plan) = self.plan(table) else { return Ok(None) };
         let watch = Watch { stop: Some(self.stop), ..Watch::default() };
         match caught(self.seed, Vec::new, || sim::run(&plan, self.seed, watch)) {
-            Ok(finished) => Ok(Some(finished.outcome)),
+            Ok(finished) => {
+                self.events += finished.outcome.events;
+                Ok(Some(finished.outcome))
+            }
             Err(Failed::Stopped) => Err(Failed::Stopped),
             Err(_) => Ok(None),
         }
@@ -227,14 +244,14 @@ impl<'s> Shrink<'s> {
 
     /// Takes a smaller run if it fails in the same way.
     fn take(&mut self, table: Table, what: String) -> Result<bool, Failed> {
-        if self.tries >= TRIES {
+        if self.is_spent() {
             return Ok(false);
         }
         let Some(outcome) = self.fails(&table)? else { return Ok(false) };
         let is_same = self.needs_its_faults(&table)?
             && (!self.holds || self.faults() == 0 || self.holds_without_faults(&table)?)
             && self.is_beyond_ordinary(&table, &outcome)?
-            && ends(&self.chain(&table)?) == self.ends;
+            && self.has_same_causes(&table)?;
         if !is_same {
             return Ok(false);
         }
@@ -256,13 +273,18 @@ impl<'s> Shrink<'s> {
 
     /// Everything, until nothing becomes smaller.
     pub(super) fn all(&mut self) -> Result<(), Failed> {
+        if self.is_spent() {
+            return Ok(());
+        }
+        self.holds = self.faults() > 0 && self.holds_without_faults(&self.table.clone())?;
         self.fewer_faults()?;
+        self.far_fewer_apps()?;
         self.simpler_faults()?;
         loop {
             let before = self.done.len() + self.joined;
             self.smaller_cluster()?;
             self.smaller_load()?;
-            if self.done.len() + self.joined == before || self.tries >= TRIES {
+            if self.done.len() + self.joined == before || self.is_spent() {
                 break;
             }
         }
@@ -305,6 +327,25 @@ impl<'s> Shrink<'s> {
                     break;
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Leaves out half of the apps at a time, then a quarter, and so on, while they are many.
+    fn far_fewer_apps(&mut self) -> Result<(), Failed> {
+        let apps = |table: &Table| edit::below(table, &keys(&["app"]));
+        let (all, told) = (apps(&self.table).len(), self.done.len());
+        let mut size = all.div_ceil(2);
+        while size > 1 && apps(&self.table).len() > FEW_APPS {
+            for some in apps(&self.table).rchunks(size) {
+                let mut table = self.table.clone();
+                some.iter().for_each(|app| _ = edit::remove(&mut table, app));
+                let what = format!("without {} of its {all} apps", all - apps(&table).len());
+                if self.take(table, what)? {
+                    self.done.drain(told..self.done.len() - 1);
+                }
+            }
+            size = size.div_ceil(2);
         }
         Ok(())
     }
@@ -457,7 +498,8 @@ at = "workers-1:gate"
             (0, (None, edit::table(vec![]))),
             &stop,
         );
-        assert!(shrink.as_found().expect("it runs").is_some());
+        let found = sim::run(&shrink.plan(&table).expect("it is valid"), 1, Watch::default()).expect("it runs");
+        assert!(shrink.as_found(&found).is_some());
         let mut calm = table.clone();
         edit::remove(&mut calm, &keys(&["fault"]));
         let with = shrink.outcome(&table).expect("it runs").and_then(|outcome| mechanism(&outcome));
@@ -471,6 +513,6 @@ at = "workers-1:gate"
         let stop = AtomicBool::new(true);
         let mut shrink =
             Shrink::new(("exposed", &Own::new()), table(), (1, "no-exposure"), (0, (None, edit::table(vec![]))), &stop);
-        assert!(matches!(shrink.as_found(), Err(Failed::Stopped)));
+        assert!(matches!(shrink.all(), Err(Failed::Stopped)));
     }
 }

@@ -8,6 +8,7 @@ use crate::prove::Proof;
 use crate::prove::checks::NO_CLIENTS;
 use crate::prove::counterexample::Counterexample;
 use crate::prove::report::{Method, Stage};
+use crate::prove::shortcuts::Shortcuts;
 use crate::sim::outcome::Verdict;
 
 /// Kinds of faults shown for each part of the search.
@@ -204,10 +205,32 @@ fn told(stage: &Stage, proof: &Proof) -> String {
                     )
                 }
             };
-            format!("{moments} x {aimed} of kind and target = {before} placements{every}; {run}, {refuted}")
+            format!(
+                "{moments} x {aimed} of kind and target = {before} placements{every}; {run}, {refuted}{}",
+                sample(proof)
+            )
         }
         (Method::Enumerated, Some(firsts)) => pairs_told(stage, proof, firsts, &refuted),
     }
+}
+
+/// What the faults that were drawn at random say of the shortcuts.
+fn sample(proof: &Proof) -> String {
+    let found = Shortcuts::of(&proof.batches);
+    let mut told = match (found.both_ways, found.refuted_to_the_end, found.refuted_until_over) {
+        (0, ..) => String::new(),
+        (runs, whole, followed) if whole == followed => {
+            format!("; of {runs} that were run both ways as many refute either way ({whole})")
+        }
+        (runs, whole, followed) => format!(
+            "; of {runs} that were run both ways {whole} refute to the end, but {followed} until the fault was over"
+        ),
+    };
+    if !found.missed_kinds.is_empty() {
+        told += &format!("; only those at random refute with {}", found.missed_kinds.join(", "));
+    }
+    let missed = !found.missed_kinds.is_empty() || found.refuted_to_the_end > found.refuted_until_over;
+    told + if missed { ": --all may find more" } else { "" }
 }
 
 /// What was found with pairs of faults, of so many first ones.

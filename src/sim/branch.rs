@@ -64,7 +64,7 @@ impl Simulation {
         let of = |step: &crate::observe::figures::StepSpan| (self.place(step.unit), step.phase);
         let new = (before..steps.len()).filter(|index| {
             let (unit, phase) = of(&steps[*index]);
-            unit.is_none() || !steps[..*index].iter().any(|earlier| of(earlier) == (unit, phase))
+            unit.is_none() || !steps[..*index].iter().any(|earlier| earlier.phase == phase && of(earlier).0 == unit)
         });
         let begun = |index: usize| {
             let (unit, phase) = of(&steps[index]);
@@ -143,6 +143,24 @@ impl Simulation {
     /// One fault more, which strikes at this moment, or, without one, when what its trigger waits for comes.
     pub fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>) {
         self.faults.add(fault, at, &mut self.world);
+    }
+
+    /// How many events were scheduled so far: where an alarm that is set now stands among others of its moment.
+    pub(crate) fn scheduled(&mut self) -> u64 {
+        self.world.effects().queue.pushed()
+    }
+
+    /// One fault more in a run that is held right before its moment, as if it had been added when so many events were
+    /// [`scheduled`](Simulation::scheduled). What lies between is then run once for all faults.
+    pub(crate) fn add_fault_as_of(&mut self, scheduled: u64, fault: FaultSpec, at: Time) {
+        self.faults.add_as_of(scheduled, fault, at, &mut self.world);
+    }
+
+    /// A copy of a run that has not begun, for a scenario that differs in nothing but its horizon.
+    pub(crate) fn lasting_as(&self, scenario: &Scenario) -> Simulation {
+        let mut run = self.clone();
+        run.world.lasts_as(scenario.spec.clone());
+        run
     }
 
     /// Goes on to the end.

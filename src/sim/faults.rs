@@ -107,6 +107,14 @@ impl Faults {
         }
     }
 
+    /// The same, as if its alarm had been set when so many events were scheduled.
+    pub(super) fn add_as_of(&mut self, scheduled: u64, fault: FaultSpec, at: Time, world: &mut World) {
+        let index = self.states.len();
+        self.add(fault, None, world);
+        self.enter(index, State::Armed(at));
+        world.effects().queue.push_as_of(scheduled, at, Event::Fault(FaultId::from_index(index)));
+    }
+
     fn arm(&mut self, index: usize, at: Time, world: &mut World) {
         self.enter(index, State::Armed(at));
         world.effects().queue.push(at, Event::Fault(FaultId::from_index(index)));

@@ -11,13 +11,14 @@ pub mod outcome;
 mod record;
 pub mod scene;
 mod simulation;
+mod state;
 pub mod sweep;
 
 pub use branch::{Begun, Held};
 pub use follow::Calm;
-pub(crate) use follow::Ends;
 pub use outcome::Outcome;
 pub use simulation::{Finished, InternalError, Simulation, Watch, run, settles_within};
+pub(crate) use state::Grain;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the model: equal versions, scenarios and seeds give equal digests.

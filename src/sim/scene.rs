@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::simulation::Simulation;
-use crate::base::IdVec;
+use crate::base::{Id, IdVec};
 use crate::fault::Target;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::fact::{StepPhase, Unit};
@@ -12,7 +12,7 @@ use crate::world::spec::Spec;
 use crate::world::store::{Component, NodeReady};
 
 /// More than so many others of a kind make no difference: an app that has two ready pods elsewhere serves on.
-const ENOUGH: u32 = 2;
+pub(super) const ENOUGH: u32 = 2;
 
 /// How far the plan has come with a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,25 +73,43 @@ pub enum Situation {
 pub struct Scene<'r> {
     run: &'r Simulation,
     likeness: &'r IdVec<AppId, u32>,
-    progress: BTreeMap<(Option<PoolId>, u32), Progress>,
+    progress: Reached,
     machines: BTreeMap<(PoolId, u32), NodeId>,
     ready: IdVec<AppId, u32>,
     /// Ready machines by group and zone.
     ready_in: BTreeMap<(Option<PoolId>, ZoneId), u32>,
 }
 
+/// How far the plan has come with each place of each group, the masters first.
+pub(super) struct Reached(Vec<Vec<Progress>>);
+
+impl Reached {
+    fn group(pool: Option<PoolId>) -> usize {
+        pool.map_or(0, |pool| pool.index() + 1)
+    }
+
+    pub(super) fn of(&self, pool: Option<PoolId>, slot: u32) -> Progress {
+        self.0[Reached::group(pool)].get(slot as usize).copied().unwrap_or(Progress::Ahead)
+    }
+}
+
 impl Simulation {
-    /// What faults would meet now. Apps of equal `likeness` are alike.
-    pub fn scene<'r>(&'r self, likeness: &'r IdVec<AppId, u32>) -> Scene<'r> {
-        let instances = self.world.cloud().instances();
-        let mut progress = BTreeMap::new();
+    pub(super) fn reached(&self) -> Reached {
+        let mut groups = vec![Vec::new(); self.world.spec().pools.len() + 1];
         let touches = |phase| !matches!(phase, StepPhase::Premarked | StepPhase::SurgeWait);
         for step in self.figures.steps.iter().filter(|step| touches(step.phase)) {
             let Unit::Node(node) = step.unit else { continue };
-            let place = (instances[node].pool, instances[node].slot);
-            let came = if step.end.is_some() { Progress::Behind } else { Progress::UnderWay };
-            progress.insert(place, came);
+            let machine = &self.world.cloud().instances()[node];
+            let (group, slot) = (&mut groups[Reached::group(machine.pool)], machine.slot as usize);
+            group.resize(group.len().max(slot + 1), Progress::Ahead);
+            group[slot] = if step.end.is_some() { Progress::Behind } else { Progress::UnderWay };
         }
+        Reached(groups)
+    }
+
+    /// What faults would meet now. Apps of equal `likeness` are alike.
+    pub fn scene<'r>(&'r self, likeness: &'r IdVec<AppId, u32>) -> Scene<'r> {
+        let (instances, progress) = (self.world.cloud().instances(), self.reached());
         let machines = instances.entries().filter_map(|(node, machine)| Some(((machine.pool?, machine.slot), node)));
         let store = self.world.store();
         let ready = |app: AppId| {
@@ -115,7 +133,8 @@ impl Scene<'_> {
     pub fn ahead(&self, group: Option<PoolId>) -> u32 {
         let spec = self.run.world.spec();
         let all = group.map_or(spec.control_plane.replicas, |pool| spec.pools[pool].count);
-        let touched = self.progress.keys().filter(|(pool, _)| *pool == group).count() as u32;
+        let touched =
+            self.progress.0[Reached::group(group)].iter().filter(|came| **came != Progress::Ahead).count() as u32;
         all.saturating_sub(touched).min(ENOUGH)
     }
 
@@ -143,26 +162,9 @@ impl Scene<'_> {
         }
     }
 
-    /// How many ready pods of an app each of its machines has, by how far the plan has come with it.
-    pub(super) fn hosts_of(&self, app: AppId) -> Vec<(Progress, u32)> {
-        let store = self.run.world.store();
-        let pods = store.pods_of(app).iter().map(|pod| store.pods().now(*pod)).filter(|pod| pod.is_healthy());
-        let mut hosts: BTreeMap<NodeId, u32> = BTreeMap::new();
-        pods.filter_map(|pod| pod.node).for_each(|node| *hosts.entry(node).or_default() += 1);
-        let instances = self.run.world.cloud().instances();
-        let came = |(node, count): (NodeId, u32)| (self.came(instances[node].pool, instances[node].slot), count);
-        let mut all: Vec<(Progress, u32)> = hosts.into_iter().map(came).collect();
-        all.sort_unstable();
-        all
-    }
-
     /// The apps of these pods.
     pub fn apps_of(&self, pods: &[PodId]) -> Vec<AppId> {
         pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect()
-    }
-
-    fn came(&self, pool: Option<PoolId>, slot: u32) -> Progress {
-        self.progress.get(&(pool, slot)).copied().unwrap_or(Progress::Ahead)
     }
 
     fn pod(&self, pod: PodId) -> Situation {
@@ -173,7 +175,7 @@ impl Scene<'_> {
             app: self.likeness[object.app],
             ready: object.is_healthy(),
             elsewhere: elsewhere.min(ENOUGH),
-            progress: host.map_or(Progress::Ahead, |host| self.came(host.pool, host.slot)),
+            progress: host.map_or(Progress::Ahead, |host| self.progress.of(host.pool, host.slot)),
             neighbours: match (self.run.world.spec().apps[object.app].volume.is_some(), object.node) {
                 (true, Some(node)) => self.neighbours(node),
                 _ => ENOUGH,
@@ -195,7 +197,7 @@ impl Scene<'_> {
         let mut apps: Vec<u32> = all.into_iter().filter(|(count, _)| *count == fewest).map(|(_, app)| app).collect();
         apps.sort_unstable();
         apps.dedup();
-        let (progress, neighbours) = (self.came(Some(pool), slot), self.neighbours(*node));
+        let (progress, neighbours) = (self.progress.of(Some(pool), slot), self.neighbours(*node));
         Situation::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
     }
 
@@ -212,7 +214,7 @@ impl Scene<'_> {
         let leads = world.etcd().leader().is_some_and(|(leader, _)| leader == master);
         let others = (0..world.spec().control_plane.replicas).map(MasterId).filter(|other| *other != master);
         Situation::Master {
-            progress: self.came(None, master.0),
+            progress: self.progress.of(None, master.0),
             leads: [leads, holds(Component::ControllerManager), holds(Component::Scheduler)],
             others: others.filter(|other| world.etcd().serves(*other)).count() as u32,
         }

@@ -1,0 +1,232 @@
+//! The run without a fault, held at each moment that matters, and the faults that branch off it there.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::alike::{Classes, Lot, Moment, Reach};
+use super::batch::{Failed, caught};
+use super::instants::{BESIDE, Instants};
+use super::placement::Aimed;
+use super::quiet_day::QuietDays;
+use crate::base::{Span, Time};
+use crate::fault::{FaultSpec, Trigger};
+use crate::scenario::Scenario;
+use crate::sim::{self, Begun, Calm, Grain, Held, Simulation, Watch};
+
+/// Moments in a batch, at most: as many copies of the run are in memory.
+const COPIES: usize = 48;
+/// Placements that are enumerated whole. Of more, each n-th moment is taken, and the report says so.
+pub const WHOLE: u64 = 400_000;
+/// The same where one run stands for all that are alike: so many are looked at.
+const LOOKED_AT: u64 = 100_000_000;
+
+/// What all placements of one fault have in common.
+pub(super) struct Ground<'a> {
+    /// Held to the objective for one fault.
+    pub(super) plan: &'a Scenario,
+    pub(super) days: &'a QuietDays,
+    pub(super) seed: u64,
+    pub(super) aimed: &'a [Aimed],
+    /// The same with their settings, which are read from text.
+    faults: Vec<FaultSpec>,
+    pub(super) instants: Instants,
+    /// Each n-th moment is taken.
+    pub(super) every: u64,
+    /// How the plan goes without a fault, where faults are followed until they are over.
+    pub(super) calm: Option<Calm>,
+}
+
+impl<'a> Ground<'a> {
+    /// Runs the plan without a fault.
+    pub(super) fn survey(
+        (plan, days): (&'a Scenario, &'a QuietDays),
+        seed: u64,
+        (aimed, reach): (&'a [Aimed], Reach),
+        stop: &AtomicBool,
+    ) -> Result<Ground<'a>, Failed> {
+        let watch = Watch { stop: Some(stop), ..Watch::default() };
+        let ran = caught(seed, Vec::new, || sim::run(plan, seed, Watch { trace: true, ..watch }))?;
+        let instants = ran.trace.map(|trace| Instants::of(&ran.outcome, &trace)).unwrap_or_default();
+        let all = instants.count() * aimed.len() as u64;
+        let grain = if all > WHOLE { Grain::Apps } else { Grain::Machines };
+        let (most, calm) = match reach {
+            Reach::Every => (WHOLE, None),
+            Reach::Classes => (LOOKED_AT, caught(seed, Vec::new, || Calm::with(plan, seed, grain, watch))?),
+        };
+        let faults = aimed.iter().map(|one| one.when(Trigger::At(Time::ZERO))).collect();
+        Ok(Ground { plan, days, seed, aimed, faults, instants, every: all.div_ceil(most).max(1), calm })
+    }
+
+    pub(super) fn fault(&self, placed: &Placed) -> FaultSpec {
+        FaultSpec { trigger: placed.1, ..self.faults[placed.0].clone() }
+    }
+
+    /// How many are taken, about.
+    pub(super) fn placements(&self) -> u64 {
+        self.instants.count() / self.every * self.aimed.len() as u64
+    }
+}
+
+/// One fault, by its place, at one moment.
+pub(super) struct Placed(usize, Trigger);
+
+/// A run that is held right before a moment, and the faults that strike then.
+pub(super) struct Fork {
+    held: Simulation,
+    pub(super) at: Time,
+    /// How many events were scheduled when a scenario with such a fault sets its alarm.
+    armed: u64,
+    /// Those that are run for themselves and their classes.
+    standing: Vec<Placed>,
+    /// Those that were drawn to check the shortcuts by.
+    sample: Vec<Placed>,
+}
+
+/// A fork, and one of its faults.
+pub(super) type Branch<'f> = (&'f Fork, &'f Placed);
+
+impl Fork {
+    pub(super) fn standing(&self) -> impl Iterator<Item = Branch<'_>> {
+        self.standing.iter().map(move |placed| (self, placed))
+    }
+
+    pub(super) fn sample(&self) -> impl Iterator<Item = Branch<'_>> {
+        self.sample.iter().map(move |placed| (self, placed))
+    }
+
+    /// The run with this fault.
+    pub(super) fn branch(&self, fault: &FaultSpec) -> Simulation {
+        let mut run = self.held.clone();
+        run.add_fault_as_of(self.armed, fault.clone(), self.at);
+        run
+    }
+}
+
+/// A moment that is still to come.
+#[derive(Clone, Copy)]
+enum Due {
+    /// Beside a change, by its place.
+    Change(usize),
+    /// The start, middle or end of a phase.
+    Phase { begun: Begun, part: usize },
+}
+
+/// The forks, one after another.
+pub(super) struct Forks<'a> {
+    ground: &'a Ground<'a>,
+    classes: Classes,
+    run: Simulation,
+    /// Moments that are known and have not come, by their time and by when their alarm is set.
+    due: BTreeMap<(Time, u64), Vec<Due>>,
+    /// How many events were scheduled at the start, when alarms for a time are set.
+    at_start: u64,
+    moment: u64,
+    /// Placements so far, and those of them that others stand for.
+    pub(super) placed: u64,
+    pub(super) left_out: u64,
+}
+
+impl<'a> Forks<'a> {
+    pub(super) fn new(ground: &'a Ground<'a>, reach: Reach) -> Result<Forks<'a>, Failed> {
+        let mut run = caught(ground.seed, Vec::new, || Simulation::new(ground.plan, ground.seed, false))?;
+        let classes = Classes::new(reach, ground.aimed, &ground.plan.spec, ground.seed, ground.placements());
+        let at_start = run.scheduled();
+        let changes = ground.instants.changes.iter().enumerate();
+        let due = changes.map(|(place, at)| ((*at, at_start), vec![Due::Change(place)])).collect();
+        Ok(Forks { ground, classes, run, due, at_start, moment: 0, placed: 0, left_out: 0 })
+    }
+
+    /// The next moments, until so many faults stand or the work is stopped; `None`: there are no more.
+    pub(super) fn next_batch(&mut self, size: usize, stop: &AtomicBool) -> Result<Option<Vec<Fork>>, Failed> {
+        let (mut batch, mut standing) = (Vec::new(), 0);
+        while batch.len() < COPIES && standing < size && !stop.load(Ordering::Relaxed) {
+            let until = self.due.first_key_value().map_or(Time::NEVER, |((at, _), _)| *at);
+            let fork = match caught(self.ground.seed, Vec::new, || self.run.advance(self.ground.plan, until))? {
+                Held::Ended => return Ok((!batch.is_empty()).then_some(batch)),
+                Held::Moment => self.due.pop_first().and_then(|(when, due)| self.fork(when, &due)),
+                Held::Phases(begun) => self.begin(&begun),
+            };
+            standing += fork.as_ref().map_or(0, |fork| fork.standing.len());
+            batch.extend(fork);
+        }
+        Ok(Some(batch))
+    }
+
+    /// Phases have begun: their starts are now, their other moments are due.
+    fn begin(&mut self, phases: &[Begun]) -> Option<Fork> {
+        let (scheduled, mut starts) = (self.run.scheduled(), Vec::new());
+        for &begun in phases {
+            // A phase without a name is told by its time, and an alarm for that very time would ring before it begins.
+            let (armed, least) = if begun.unit.is_some() { (scheduled, Span::ZERO) } else { (self.at_start, BESIDE) };
+            for (part, offset) in self.ground.instants.offsets.get(begun.index).into_iter().flatten().enumerate() {
+                let due = match least.max(*offset) {
+                    Span::ZERO => &mut starts,
+                    later => self.due.entry((begun.at + later, armed)).or_default(),
+                };
+                due.push(Due::Phase { begun, part });
+            }
+        }
+        self.fork((self.run.now(), scheduled), &starts)
+    }
+
+    /// The run as it is now, and what branches off it; nothing where others stand for all of that.
+    fn fork(&mut self, (at, armed): (Time, u64), due: &[Due]) -> Option<Fork> {
+        let (ground, first) = (self.ground, self.moment);
+        self.moment += due.len() as u64;
+        let taken = (first..).zip(due).filter(|(number, _)| number.is_multiple_of(ground.every));
+        let (triggers, moments): (Vec<_>, Vec<_>) = taken.map(|(_, due)| due.told(at, &ground.instants)).unzip();
+        let (mut standing, mut sample) = (Vec::new(), Vec::new());
+        for (trigger, lots) in triggers.into_iter().zip(self.classes.lots(&self.run, &moments)) {
+            self.placed += lots.len() as u64;
+            for (aimed, lot) in lots.into_iter().enumerate() {
+                match lot {
+                    Lot::Stands => standing.push(Placed(aimed, trigger)),
+                    Lot::Checks => sample.push(Placed(aimed, trigger)),
+                    Lot::Alike => self.left_out += 1,
+                }
+            }
+        }
+        let branches = !standing.is_empty() || !sample.is_empty();
+        branches.then(|| Fork { held: self.run.clone(), at, armed, standing, sample })
+    }
+}
+
+impl Due {
+    /// How a scenario names it, and what sort of moment it is.
+    fn told<'m>(&'m self, at: Time, instants: &'m Instants) -> (Trigger, Moment<'m>) {
+        match self {
+            Due::Change(place) => {
+                (Trigger::At(at), Moment { begun: None, part: 0, beside: instants.beside.get(*place) })
+            }
+            Due::Phase { begun, part } => {
+                let of = |unit| Trigger::Phase { unit, phase: begun.phase, offset: at.since(begun.at) };
+                (begun.unit.map_or(Trigger::At(at), of), Moment { begun: Some(begun), part: *part, beside: None })
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::{self, shipped};
+
+    #[test]
+    fn a_branch_is_the_run_that_had_its_fault_from_the_start() {
+        let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &[], None).unwrap();
+        let kinds = super::super::ask::kinds(&["orchestrator-crash".to_owned()]).unwrap();
+        let (aimed, days, stop) = (Aimed::all(&kinds, &plan.spec), QuietDays::new(&plan, 1), AtomicBool::new(false));
+        let ground = Ground::survey((&plan, &days), 1, (&aimed, Reach::Every), &stop).unwrap();
+        let mut forks = Forks::new(&ground, Reach::Every).unwrap();
+        while let Some(batch) = forks.next_batch(usize::MAX, &stop).unwrap() {
+            for (fork, placed) in batch.iter().flat_map(Fork::standing) {
+                let mut own = plan.clone();
+                own.faults.push(ground.fault(placed));
+                let whole = sim::run(&own, 1, Watch::default()).unwrap().outcome;
+                let branch = fork.branch(&ground.fault(placed)).complete(&plan, Watch::default()).unwrap().outcome;
+                assert_eq!(branch.digest, whole.digest, "{:?}", placed.1);
+            }
+        }
+        assert!(forks.placed > 150, "{}", forks.placed);
+    }
+}
