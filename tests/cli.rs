@@ -307,7 +307,6 @@ fn an_output_folder_that_cannot_be_written_ends_with_5_and_names_it() {
     let ended = output(&["run", &plan, "--out", &file.to_string_lossy()]);
     assert_eq!(ended.status.code(), Some(5), "{}", text(&ended.stderr));
     assert!(text(&ended.stderr).contains("taken"), "{}", text(&ended.stderr));
-    assert!(ended.stdout.is_empty());
 }
 
 #[test]

@@ -199,12 +199,34 @@ fn a_run_can_leave_nothing_behind() {
 }
 
 #[test]
-fn a_result_that_cannot_be_kept_is_no_verdict() {
+fn a_result_that_cannot_be_kept_is_shown_all_the_same() {
     let home = home("plan.toml", PLAN);
     fs::write(home.path().join("out"), "a file").expect("room");
-    let (code, shown, said) = rollproof(home.path(), &["run", "plan.toml", "--out", "out"]);
-    assert_eq!((code, shown.as_str()), (Some(5), ""));
-    assert!(said.contains("cannot write `out`") && said.contains("This is no verdict"), "{said}");
+    for command in ["run", "prove"] {
+        let (code, shown, said) = rollproof(home.path(), &[command, "plan.toml", "--out", "out"]);
+        assert!(code == Some(5) && said.contains("error: cannot write `out`"), "{said}");
+        assert!(shown.starts_with("✗ REFUTED") && !shown.contains("out/"), "{shown}");
+        let (code, shown, _) = rollproof(home.path(), &[command, "plan.toml", "--out", "out", "-o", "json"]);
+        let read: Json = serde_json::from_str(&shown).expect("it is one document");
+        assert_eq!((code, &read["exit_code"], &read["verdict"]), (Some(5), &5.into(), &"refuted".into()));
+    }
+    let compare = ["compare", "plan.toml", "--strategies", "kops,kubeadm", "--seeds", "4", "--out", "out"];
+    let (code, shown, _) = rollproof(home.path(), &compare);
+    assert!(code == Some(5) && shown.contains("kubeadm"), "{shown}");
+    let (code, shown, _) = rollproof(home.path(), &["prove", "plan.toml", "--shard", "1/2", "--out", "out"]);
+    assert_eq!((code, shown.as_str()), (Some(5), ""), "a part is nothing but its files");
+}
+
+/// Without its time this proof would go on for days.
+#[test]
+fn a_proof_ends_with_its_time_and_what_is_accepted_of_it_is_marked_as_unfinished() {
+    let home = home("plan.toml", PLAN);
+    let endless = "prove book-ch18 --seeds 1000000000 --bound 0.00000001 --time-budget 300ms";
+    let words = format!("{endless} --baseline base.json --update-baseline");
+    let (_, shown, said) = rollproof(home.path(), &words.split(' ').collect::<Vec<_>>());
+    assert!(shown.contains("UNDECIDED") && shown.contains("the time was over"), "{shown}{said}");
+    let accepted = fs::read_to_string(home.path().join("base.json")).expect("it was written");
+    assert!(accepted.contains("\"unfinished\": true"), "{accepted}");
 }
 
 /// A node has two processors and 4 GiB here: what fits tells how amounts were understood.

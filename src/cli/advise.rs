@@ -8,10 +8,11 @@ use rollproof::prove::advise::{Advice, Question, SHORT_RUN, advise as search, ne
 use rollproof::prove::{NoJournal, Work};
 use rollproof::report::safe::escaped;
 use rollproof::report::text::Style;
-use rollproof::report::{advise_text, json, kustomize};
+use rollproof::report::{advise_text, kustomize};
 use rollproof::scenario::Scenario;
 
-use super::args::{Advise, Args, Form};
+use super::answer;
+use super::args::{Advise, Args};
 use super::exit::{Exit, Failure};
 use super::init;
 use super::plan::{imported, load};
@@ -53,22 +54,18 @@ pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Re
     let mut advice = search(&plan, &question, &mut work).map_err(failure)?;
     advice.places = manifests.iter().flat_map(|imported| imported.places.iter().cloned()).collect();
     drop(progress);
-    if let Some(file) = &asked.apply {
-        init::write(file, &advice.document)?;
-        terminal.note(&format!("written: {}", escaped(&file.to_string_lossy())));
-    }
-    if let Some(folder) = &asked.patch {
-        let workloads = manifests.map_or_else(Vec::new, |imported| imported.workloads);
-        patch(folder, &advice, (&workloads, plan.spec.control_plane.from), terminal)?;
-    }
-    match args.output {
-        Form::Json => terminal.print(&json::render(&advice))?,
-        Form::Text => {
-            let style = Style { color: terminal.color(), command: Vec::new() };
-            let page = advise_text::render_within(&advice, &style, terminal.look().columns);
-            terminal.print_page(&page)?;
+    let write = || {
+        if let Some(file) = &asked.apply {
+            init::write(file, &advice.document)?;
+            terminal.note(&format!("written: {}", escaped(&file.to_string_lossy())));
         }
-    }
+        let Some(folder) = &asked.patch else { return Ok(()) };
+        let workloads = manifests.map_or_else(Vec::new, |imported| imported.workloads);
+        patch(folder, &advice, (&workloads, plan.spec.control_plane.from), terminal)
+    };
+    let (written, style) = (write(), Style { color: terminal.color(), command: Vec::new() });
+    let page = |on: &Terminal| advise_text::render_within(&advice, &style, on.look().columns);
+    answer::show((args, terminal), &advice, page, written)?;
     Ok(if advice.holds() { Exit::Holds } else { Exit::Refuted })
 }
 

@@ -10,7 +10,8 @@ use rollproof::scenario::Scenario;
 use rollproof::sim::MODEL_VERSION;
 use serde_json::json;
 
-use super::args::{Args, Compare, Form, Plan};
+use super::answer;
+use super::args::{Args, Compare, Plan};
 use super::exit::{Exit, Failure};
 use super::files::RunFolder;
 use super::index;
@@ -45,8 +46,9 @@ pub(crate) fn compare_with(
     let found = joined.map(|joined| joined.found(&question)).transpose()?;
     let name = format!("compare-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
     let name = part::folder_name(name, asked.shard);
-    let folder = RunFolder::prepare_search(&asked.out, &base.name, &base.hash, &name)?;
-    let mut journal = FileJournal::open(folder.path(), &question)?;
+    let folder = RunFolder::prepare_search(&asked.out, &base.name, &base.hash, &name);
+    let mut journal = FileJournal::open(folder.as_ref().map(RunFolder::path), &question, asked.shard.is_some())?;
+    answer::warn(terminal, journal.kept());
     journal.join(found.unwrap_or_default());
     if journal.count() > 0 {
         terminal.note(&format!("goes on where an earlier comparison was: {} runs are known", journal.count()));
@@ -54,20 +56,18 @@ pub(crate) fn compare_with(
     if let Some(part) = asked.shard {
         let runs = worked(asked, terminal, &mut journal, |work| draw_part(&variants, asked.seeds, part, work))?;
         let plans: Vec<&Scenario> = std::iter::once(&base).chain(variants.iter().map(|one| &one.plan)).collect();
-        return part::keep(&folder, part, (again(asked), &plans), &format!("{runs} runs"), terminal);
+        return part::keep(&folder?, part, (again(asked), &plans), &format!("{runs} runs"), terminal);
     }
     let how = (asked.seeds, asked.confidence);
     let found = worked(asked, terminal, &mut journal, |work| run_all(&base, &variants, how, work))?;
-    keep(&folder, &found)?;
-    index::keep(&asked.out)?;
-    terminal.note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
-    match args.output {
-        Form::Json => terminal.print(&json::render(&found))?,
-        Form::Text => {
-            let columns = terminal.columns().unwrap_or_default();
-            terminal.print_page(&compare_text::within(&found, columns, terminal.color()))?;
-        }
-    }
+    let written = journal.kept().and(folder).and_then(|folder| {
+        keep(&folder, &found)?;
+        index::keep(&asked.out)?;
+        terminal.note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
+        Ok(())
+    });
+    let page = |on: &Terminal| compare_text::within(&found, on.columns().unwrap_or_default(), on.color());
+    answer::show((args, terminal), &found, page, written)?;
     Ok(Exit::Holds)
 }
 

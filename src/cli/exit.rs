@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use rollproof::config::Record;
 use rollproof::report::safe::escaped;
 use rollproof::sim::outcome::Verdict;
-use serde_json::json;
+use serde_json::{Map, Value, json};
 
 /// How the command ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +63,8 @@ pub(crate) enum Failure {
         path: PathBuf,
         /// Why.
         reason: String,
+        /// The keys of the result that was to be kept there, for programs.
+        result: Map<String, Value>,
     },
     /// Our own mistake.
     Internal {
@@ -80,7 +82,7 @@ pub(crate) enum Failure {
 impl Failure {
     /// A failed write to this path.
     pub(crate) fn output(path: impl Into<PathBuf>, reason: &dyn fmt::Display) -> Failure {
-        Failure::Output { path: path.into(), reason: reason.to_string() }
+        Failure::Output { path: path.into(), reason: reason.to_string(), result: Map::new() }
     }
 
     /// A name that nothing has; `help` says which there are.
@@ -98,9 +100,12 @@ impl Failure {
             | Failure::Undecided(_)
             | Failure::Interrupted(_) => &[],
         };
-        let failure = json!({
+        let mut failure = json!({
             "schema": 1, "exit_code": self.exit() as u8, "error": self.to_string(), "problems": problems,
         });
+        if let Failure::Output { result, .. } = self {
+            result.iter().for_each(|(key, value)| failure[key] = value.clone());
+        }
         format!("{failure:#}\n")
     }
 
@@ -123,10 +128,10 @@ impl fmt::Display for Failure {
             Failure::Input(text) | Failure::Refused { text, .. } => f.write_str(text.trim_end()),
             Failure::Undecided(text) => write!(f, "undecided: {}", escaped(text)),
             Failure::Interrupted(text) => write!(f, "interrupted: {}", escaped(text)),
-            Failure::Output { path, reason } => {
+            Failure::Output { path, reason, .. } => {
                 let path = path.to_string_lossy();
                 write!(f, "error: cannot write `{}`: {}", escaped(&path), escaped(reason))?;
-                write!(f, "\n  This is no verdict: the result could not be kept.")
+                write!(f, "\n  help: make room there, or name a place that can be written")
             }
             Failure::Internal { message, seed } => {
                 write!(f, "internal error: {}", escaped(message))?;
@@ -161,7 +166,6 @@ mod tests {
         let told = Failure::output("out\u{1b}[2J/result.json", &"disk full").to_string();
         let first = told.lines().next();
         assert_eq!(first, Some("error: cannot write `out\\u{1b}[2J/result.json`: disk full"));
-        assert!(told.ends_with("This is no verdict: the result could not be kept."), "{told}");
         let told = Failure::Internal { message: "conservation broke".to_owned(), seed: Some(8123) }.to_string();
         assert!(told.contains("conservation broke") && told.contains("seed 8123"), "{told}");
     }

@@ -9,7 +9,8 @@ use rollproof::fidelity::{self, Failed, MEASURED, Work};
 use rollproof::report::safe::escaped;
 use rollproof::report::{fidelity_plot, fidelity_text, json};
 
-use super::args::{Args, Fidelity, Form};
+use super::answer;
+use super::args::{Args, Fidelity};
 use super::exit::{Exit, Failure};
 use super::files::{RunFolder, text};
 use super::progress::Counted;
@@ -34,7 +35,6 @@ pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -
     if cases.is_empty() {
         return Err(Failure::Input("error: no line is of that experiment\n  help: leave --only out".to_owned()));
     }
-    let folder = RunFolder::plain(&asked.out, "fidelity")?;
     let progress = Counted::new("simulating", terminal.shows_progress());
     let jobs = asked.jobs.unwrap_or_default() as usize;
     let told = |done, of| progress.set(done, of);
@@ -44,9 +44,13 @@ pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -
     let public = asked.measured.is_empty() && asked.only.is_none();
     let found = fidelity::compare(&cases, public, work).map_err(failure)?;
     drop(progress);
-    keep(&folder, &found)?;
-    terminal.note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
-    show(args, terminal, &found)?;
+    let written = RunFolder::plain(&asked.out, "fidelity").and_then(|folder| {
+        keep(&folder, &found)?;
+        terminal.note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
+        Ok(())
+    });
+    let page = |on: &Terminal| fidelity_text::render(&found, on.look());
+    answer::show((args, terminal), &found, page, written)?;
     Ok(match (found.fits, found.rows.judged) {
         (true, _) => Exit::Holds,
         (false, 0) => Exit::Undecided,
@@ -102,13 +106,4 @@ fn keep(folder: &RunFolder, found: &Found) -> Result<(), Failure> {
     }
     folder.write("report.txt", fidelity_text::render(found, false).as_bytes())?;
     folder.write("result.json", json::render(found).as_bytes())
-}
-
-/// Prints the result.
-fn show(args: &Args, terminal: &mut Terminal, found: &Found) -> Result<(), Failure> {
-    if args.output == Form::Json {
-        return terminal.print(&json::render(found));
-    }
-    let page = fidelity_text::render(found, terminal.look());
-    terminal.print_page(&page)
 }

@@ -25,30 +25,55 @@ pub(crate) struct FileJournal<T> {
     known: BTreeMap<String, T>,
     /// What other processes have found.
     joined: BTreeMap<String, T>,
-    file: File,
-    path: PathBuf,
+    /// The file; or why nothing more is kept, which ends no search: its verdict is worth more than its files.
+    file: Result<(File, PathBuf), Failure>,
+    /// It ends a part, though, whose journal is all that comes of it.
+    is_needed: bool,
 }
 
-impl<T: DeserializeOwned> FileJournal<T> {
-    /// Opens the file; `asked` is what was asked, on one line.
+impl<T: DeserializeOwned + Serialize> FileJournal<T> {
+    /// Opens the file in a folder, if there is one; `asked` is what was asked, on one line.
     ///
     /// # Errors
-    /// When it cannot be written.
-    pub(crate) fn open(folder: &Path, asked: &str) -> Result<FileJournal<T>, Failure> {
-        let path = folder.join(NAME);
-        if path.is_symlink() {
-            return Err(Failure::output(path, &"it is a symbolic link"));
+    /// When it cannot be written, and is needed.
+    pub(crate) fn open(
+        folder: Result<&Path, &Failure>,
+        asked: &str,
+        is_needed: bool,
+    ) -> Result<FileJournal<T>, Failure> {
+        let mut known = BTreeMap::new();
+        let file = folder.map_err(Failure::clone).and_then(|folder| {
+            let path = folder.join(NAME);
+            if path.is_symlink() {
+                return Err(Failure::output(path, &"it is a symbolic link"));
+            }
+            let sound;
+            (known, sound) = read(&std::fs::read_to_string(&path).unwrap_or_default(), asked);
+            let file = cut_to(&path, sound, asked).map_err(|error| Failure::output(&path, &error))?;
+            Ok((file, path))
+        });
+        match file {
+            Err(failure) if is_needed => Err(failure),
+            file => Ok(FileJournal { known, joined: BTreeMap::new(), file, is_needed }),
         }
-        let text = std::fs::read_to_string(&path).unwrap_or_default();
-        let (known, sound) = read(&text, asked);
-        let failed = |error: std::io::Error| Failure::output(&path, &error);
-        let mut file = OpenOptions::new().create(true).truncate(false).write(true).open(&path).map_err(failed)?;
-        file.set_len(sound as u64).map_err(failed)?;
-        std::io::Seek::seek(&mut file, std::io::SeekFrom::End(0)).map_err(failed)?;
-        if sound == 0 {
-            writeln!(file, "{asked}").map_err(failed)?;
+    }
+
+    /// Whether all was written so far.
+    ///
+    /// # Errors
+    /// What could not be.
+    pub(crate) fn kept(&self) -> Result<(), Failure> {
+        self.file.as_ref().map(drop).map_err(Failure::clone)
+    }
+
+    fn add(&mut self, name: &str, found: &T) -> Result<(), String> {
+        let Ok((file, path)) = &self.file else { return Ok(()) };
+        match append(file, name, found) {
+            Err(error) if self.is_needed => return Err(format!("cannot write `{}`: {error}", path.display())),
+            Err(error) => self.file = Err(Failure::output(path, &error)),
+            Ok(()) => {}
         }
-        Ok(FileJournal { known, joined: BTreeMap::new(), file, path })
+        Ok(())
     }
 
     /// What is known beside, from other journals of the same question, is known here, too, once it is asked for.
@@ -109,8 +134,15 @@ fn append(mut file: &File, name: &str, found: &impl Serialize) -> std::io::Resul
     file.flush()
 }
 
-fn unwritten(path: &Path, error: &std::io::Error) -> String {
-    format!("cannot write `{}`: {error}", path.display())
+/// The file with so many sound bytes, open at their end; without any, with its first line.
+fn cut_to(path: &Path, sound: usize, asked: &str) -> std::io::Result<File> {
+    let mut file = OpenOptions::new().create(true).truncate(false).write(true).open(path)?;
+    file.set_len(sound as u64)?;
+    std::io::Seek::seek(&mut file, std::io::SeekFrom::End(0))?;
+    if sound == 0 {
+        writeln!(file, "{asked}")?;
+    }
+    Ok(file)
 }
 
 impl Journal for FileJournal<Tally> {
@@ -119,14 +151,14 @@ impl Journal for FileJournal<Tally> {
         let joined = || {
             let tally = self.joined.get(batch)?;
             // What cannot be written here is found again in the part.
-            let _ = append(&self.file, batch, tally);
+            let _ = self.file.as_ref().map(|(file, _)| append(file, batch, tally));
             Some(tally)
         };
         known.or_else(joined).cloned()
     }
 
     fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
-        append(&self.file, batch, tally).map_err(|error| unwritten(&self.path, &error))
+        self.add(batch, tally)
     }
 }
 
@@ -147,7 +179,7 @@ impl Journal for FileJournal<Drawn> {
     fn keep_run(&mut self, run: &str, drawn: &Drawn) -> Result<(), String> {
         match self.known.contains_key(run) {
             true => Ok(()),
-            false => append(&self.file, run, drawn).map_err(|error| unwritten(&self.path, &error)),
+            false => self.add(run, drawn),
         }
     }
 }
@@ -157,7 +189,7 @@ mod tests {
     use super::*;
 
     fn kept(folder: &Path, runs: u64) {
-        let mut journal = FileJournal::<Tally>::open(folder, "{}").expect("it opens");
+        let mut journal = FileJournal::<Tally>::open(Ok(folder), "{}", true).expect("it opens");
         journal.keep(&format!("batch/{runs}"), &Tally { runs, ..Tally::default() }).expect("it is written");
     }
 
@@ -169,7 +201,7 @@ mod tests {
         let path = folder.path().join(NAME);
         let whole = std::fs::read(&path).expect("it is there");
         std::fs::write(&path, &whole[..whole.len() - 3]).expect("it can be cut");
-        let journal = FileJournal::<Tally>::open(folder.path(), "{}").expect("it opens");
+        let journal = FileJournal::<Tally>::open(Ok(folder.path()), "{}", true).expect("it opens");
         assert_eq!(journal.known("batch/1").map(|tally| tally.runs), Some(1));
         assert_eq!(journal.known("batch/2"), None);
         drop(journal);
@@ -181,7 +213,7 @@ mod tests {
     fn another_question_begins_anew() {
         let folder = tempfile::tempdir().expect("there is room");
         kept(folder.path(), 1);
-        let other = FileJournal::<Tally>::open(folder.path(), "{\"faults\":2}").expect("it opens");
+        let other = FileJournal::<Tally>::open(Ok(folder.path()), "{\"faults\":2}", true).expect("it opens");
         assert_eq!(other.count(), 0);
     }
 }

@@ -4,6 +4,7 @@
 //! [`exit::Exit`].
 
 mod advise;
+mod answer;
 mod args;
 mod baseline;
 mod catalogue;

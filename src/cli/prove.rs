@@ -17,6 +17,7 @@ use rollproof::sim::MODEL_VERSION;
 use serde_json::json;
 
 use super::advise;
+use super::answer;
 use super::args::{Args, Form, Prove};
 use super::baseline;
 use super::exit::{Exit, Failure};
@@ -62,17 +63,19 @@ pub(crate) fn prove_with(
     let found = joined.map(|joined| joined.found(&question)).transpose()?;
     let name = format!("prove-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
     let name = part::folder_name(name, asked.shard);
-    let folder = RunFolder::prepare_search(&asked.out, &plan.name, &plan.hash, &name)?;
-    let mut journal = FileJournal::open(folder.path(), &question)?;
+    let folder = RunFolder::prepare_search(&asked.out, &plan.name, &plan.hash, &name);
+    let mut journal = FileJournal::open(folder.as_ref().map(RunFolder::path), &question, asked.shard.is_some())?;
+    answer::warn(terminal, journal.kept());
     journal.join(found.unwrap_or_default());
     if journal.count() > 0 {
         terminal.note(&format!("goes on where an earlier proof was; batches known: {}", journal.count()));
     }
-    folder.write(plan::KEPT, scenario::document(&plan).as_bytes())?;
+    let folder =
+        folder.and_then(|folder| folder.write(plan::KEPT, scenario::document(&plan).as_bytes()).map(|()| folder));
     let mut proof = search(&plan, &ask, asked, terminal, &mut journal)?;
     if let Some(part) = asked.shard {
         let words = again(&plan::given(&asked.plan), asked);
-        return part::keep(&folder, part, (words, &[&plan]), &format!("{} batches", proof.batches.len()), terminal);
+        return part::keep(&folder?, part, (words, &[&plan]), &format!("{} batches", proof.batches.len()), terminal);
     }
     // With a fault, what helps depends on which; without one, it is the plan's own matter.
     if let Some(found) = proof.counterexample.as_ref().filter(|found| found.faults == 0) {
@@ -80,23 +83,14 @@ pub(crate) fn prove_with(
         let of_one = tally.events / tally.runs.max(1);
         proof.next = advise::next(&plan, (found.plans_own.seed, of_one), terminal);
     }
-    let style = Style { color: terminal.color(), command: reproduce(&folder, &proof) };
-    let certificate = certificate::certificate(&plan, &ask, &proof);
-    folder.write("certificate.json", json::render(&certificate).as_bytes())?;
-    let words = plan::words(&asked.plan, &folder);
-    let origin = Origin { path: &words[0], command: &formats::reproduce(&again(&words, asked)) };
-    also(&folder, &asked.write, Found::Proof(&proof), origin)?;
-    keep(&folder, &proof, &style)?;
-    index::keep(&asked.out)?;
-    terminal.note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
-    // Before anything is shown: what cannot be kept is no answer.
-    let judged = match &asked.baseline {
-        Some(file) if asked.update_baseline => Some(baseline::accept(file, &proof)?),
-        Some(file) => Some(baseline::judge(file, &proof)?),
-        None => None,
-    };
-    show(args, terminal, &proof, &style)?;
-    let Some(judged) = judged else { return Ok(proof.verdict.into()) };
+    let written =
+        journal.kept().and(folder).and_then(|folder| written(&folder, (&plan, &ask), asked, &proof, terminal));
+    let style = Style { color: terminal.color(), command: written.clone().unwrap_or_default() };
+    let judge = if asked.update_baseline { baseline::accept } else { baseline::judge };
+    let judged = written.and_then(|_| asked.baseline.as_ref().map(|file| judge(file, &proof)).transpose());
+    let page = |on: &Terminal| prove_text::render_within(&proof, &style, on.columns().unwrap_or(80));
+    answer::show((args, terminal), &proof, page, judged.as_ref().map(drop).map_err(Failure::clone))?;
+    let Some(judged) = judged? else { return Ok(proof.verdict.into()) };
     for line in &judged.lines {
         match args.output {
             Form::Text => terminal.print(&format!("BASELINE  {line}\n"))?,
@@ -104,6 +98,25 @@ pub(crate) fn prove_with(
         }
     }
     Ok(judged.exit)
+}
+
+/// Writes the folder; the words that replay the counterexample in it.
+fn written(
+    folder: &RunFolder,
+    (plan, ask): (&Scenario, &Ask),
+    asked: &Prove,
+    proof: &Proof,
+    terminal: &Terminal,
+) -> Result<Vec<String>, Failure> {
+    folder.write("certificate.json", json::render(&certificate::certificate(plan, ask, proof)).as_bytes())?;
+    let words = plan::words(&asked.plan, folder);
+    let origin = Origin { path: &words[0], command: &formats::reproduce(&again(&words, asked)) };
+    also(folder, &asked.write, Found::Proof(proof), origin)?;
+    let plain = Style { color: false, command: reproduce(folder, proof) };
+    keep(folder, proof, &plain)?;
+    index::keep(&asked.out)?;
+    terminal.note(&format!("written: {}", escaped(&folder.path().to_string_lossy())));
+    Ok(plain.command)
 }
 
 fn ask(asked: &Prove) -> Result<Ask, Failure> {
@@ -216,7 +229,7 @@ pub(crate) fn failure(failed: Failed) -> Failure {
         }
         Failed::Limit { .. } => Failure::Undecided(failed.to_string()),
         Failed::Stopped => Failure::Interrupted("it had come to no result yet".to_owned()),
-        Failed::Journal(why) => Failure::Output { path: super::journal::NAME.into(), reason: why },
+        Failed::Journal(why) => Failure::output(super::journal::NAME, &why),
         _ => Failure::Internal { message: failed.to_string(), seed: None },
     }
 }
@@ -253,8 +266,7 @@ fn keep(folder: &RunFolder, proof: &Proof, style: &Style) -> Result<(), Failure>
     if let Some(found) = &proof.counterexample {
         folder.write(COUNTEREXAMPLE, found.scenario.as_bytes())?;
     }
-    let plain = Style { color: false, command: style.command.clone() };
-    folder.write("report.txt", prove_text::render(proof, &plain).as_bytes())?;
+    folder.write("report.txt", prove_text::render(proof, style).as_bytes())?;
     let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };
     if !proof.quiet_day.is_empty() {
         folder.write("ordinary-day.svg", quiet_plot::svg(proof).map_err(defect)?.as_bytes())?;
@@ -265,15 +277,6 @@ fn keep(folder: &RunFolder, proof: &Proof, style: &Style) -> Result<(), Failure>
         folder.write("sweep.png", &pictures.png().map_err(defect)?)?;
     }
     folder.write("result.json", json::render(proof).as_bytes())
-}
-
-/// Prints the result.
-fn show(args: &Args, terminal: &mut Terminal, proof: &Proof, style: &Style) -> Result<(), Failure> {
-    if args.output == Form::Json {
-        return terminal.print(&json::render(proof));
-    }
-    let page = prove_text::render_within(proof, style, terminal.columns().unwrap_or(80));
-    terminal.print_page(&page)
 }
 
 #[cfg(test)]

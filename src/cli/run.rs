@@ -9,13 +9,17 @@ use rollproof::sim::outcome::Verdict;
 use rollproof::{scenario, sim};
 
 use super::advise;
-use super::args::{Args, Form, Run};
+use super::answer;
+use super::args::{Args, Run};
 use super::exit::{Exit, Failure};
 use super::files::RunFolder;
 use super::index;
 use super::plan::{self, load};
 use super::progress::Progress;
 use super::terminal::Terminal;
+
+/// Of a run with more pods no history is kept, unless a file is asked for: at some 2 KB a pod it would take gigabytes.
+const PODS_WITH_HISTORY: u64 = 500_000;
 
 /// Runs the seed, writes the run's folder, prints the result.
 pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -27,21 +31,30 @@ pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exi
         terminal.note(&format!("scenario {} {}, seed {}", text_of(&plan.name), text_of(&plan.hash), run.seed));
         terminal.note(&format!("threads: one, as for every single seed ({} asked for)", run.jobs.unwrap_or(1)));
     }
+    let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
+    let trace = pods <= PODS_WITH_HISTORY || !run.write.is_empty();
+    if !trace {
+        let most = rollproof::report::figures::count(PODS_WITH_HISTORY);
+        terminal.note(&format!("note: no history is kept of more than {most} pods, so no causes and no drawings"));
+        terminal.note("  help: with --write markdown it is kept, in some 2 KB of memory for each pod");
+    }
     let progress = Progress::new("simulating", terminal.shows_progress());
     let report = |seconds: f64| progress.set(seconds);
-    let watch = sim::Watch { trace: true, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
+    let watch = sim::Watch { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
     let mut finished = sim::run(&plan, run.seed, watch).map_err(|error| failure(&error, run.seed))?;
     if finished.outcome.verdict == Verdict::Refuted {
         finished.outcome.next = advise::next(&plan, (run.seed, finished.outcome.events), terminal);
     }
     drop(progress);
-    let command =
-        if run.no_out { command(&plan::given(&run.plan), run.seed) } else { written(run, &plan, &finished, terminal)? };
+    let written = (!run.no_out).then(|| written(run, &plan, &finished, terminal)).transpose();
+    let command = written.clone().ok().flatten().unwrap_or_else(|| command(&plan::given(&run.plan), run.seed));
     if args.verbose {
         let outcome = &finished.outcome;
         terminal.note(&format!("{} events, digest {}", outcome.events, outcome.digest));
     }
-    show(args, command, terminal, &finished)?;
+    let style = Style { color: terminal.color(), command };
+    let page = |on: &Terminal| text::render_for(&finished.outcome, finished.trace.as_ref(), &style, on.read());
+    answer::show((args, terminal), &finished.outcome, page, written.map(drop))?;
     Ok(finished.outcome.verdict.into())
 }
 
@@ -115,17 +128,6 @@ pub(crate) fn also(
         }
     }
     Ok(())
-}
-
-/// Prints the result.
-fn show(args: &Args, command: Vec<String>, terminal: &mut Terminal, finished: &sim::Finished) -> Result<(), Failure> {
-    let outcome = &finished.outcome;
-    if args.output == Form::Json {
-        return terminal.print(&json::render(outcome));
-    }
-    let style = Style { color: terminal.color(), command };
-    let page = text::render_for(outcome, finished.trace.as_ref(), &style, terminal.read());
-    terminal.print_page(&page)
 }
 
 /// The words that make this run again, of those that name its plan.
