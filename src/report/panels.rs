@@ -249,6 +249,14 @@ pub(super) fn requests(canvas: &mut Canvas, axis: &Axis, place: Place, asked: &A
     }
     number(canvas, axis, bars.top + 5, &count(top.round() as u64));
     number(canvas, axis, bars.bottom() - 5, "0");
+    // The scale is logarithmic, so that few losses are seen; without a number between, they would pass for half of all.
+    let powers = (0..10).map(|power| 10_u64.pow(power));
+    let middle = powers.min_by_key(|rate| (up(*rate as f64) - bars.height / 2).abs()).unwrap_or(1);
+    if (16..=bars.height - 16).contains(&up(middle as f64)) {
+        let y = bars.bottom() - up(middle as f64);
+        number(canvas, axis, y, &count(middle));
+        canvas.line((axis.left, y), (axis.left + 6, y), SOFT);
+    }
     for &stretch in exposed {
         if let Some((x, w)) = axis.stretch(stretch, NARROWEST) {
             canvas.fill(x, place.bottom() - STRIP, w, STRIP, VERMILLION.at(70));

@@ -280,4 +280,12 @@ mod tests {
         assert_eq!(length, 90 + 30);
         assert!(all.iter().enumerate().all(|(at, dash)| !all[..at].contains(dash)));
     }
+
+    #[test]
+    fn fifty_runs_of_fifty_end_at_the_top() {
+        let frame = Frame { x: (0, 100), y: (10, 210), most: 100.0 };
+        let shares = shares([(&30, &25), (&60, &25)].into_iter(), 50);
+        let way = way(frame, 0.0, shares.map(|(at, share)| (frame.at(at), share)));
+        assert!(way.contains(&(30, 110)) && way.ends_with(&[(60, 10), (100, 10)]), "{way:?}");
+    }
 }

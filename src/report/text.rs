@@ -92,7 +92,7 @@ fn verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     let name = &outcome.scenario.name;
     page.paragraph("  ", &format!("{name}: strategy {}{versions}, seed {}", outcome.strategy, outcome.seed));
     if !outcome.presets.is_empty() {
-        page.paragraph("  of its cloud, unless you say otherwise: ", &outcome.presets.join(", "));
+        page.paragraph("  ", &format!("of its cloud, unless you say otherwise: {}", outcome.presets.join(", ")));
     }
     for fault in &outcome.never_struck {
         page.paragraph("  this fault never struck: ", fault);

@@ -198,7 +198,7 @@ fn worst_apps<'a>(apps: &'a [Ready], requests: &Requests, most: usize) -> (Vec<&
     let words = match left_out.iter().min_by_key(|app| app.fewest * 10_000 / app.most.max(1)) {
         None => String::new(),
         Some(app) => format!(
-            "and {} more {}, each with at least {}% of its pods ready",
+            "and {} more {}; at worst {}% of the pods of one were ready",
             left_out.len(),
             if left_out.len() == 1 { "app" } else { "apps" },
             app.fewest * 100 / app.most.max(1)
