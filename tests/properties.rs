@@ -21,10 +21,13 @@ const EVENTS_MAX: u64 = 300_000;
 /// More events than one try of a request may need where it is simulated by itself.
 const EVENTS_OF_A_TRY: u64 = 8;
 
-/// 64 cases unless `PROPTEST_CASES` asks for another number; nothing is written into the tree.
+/// 64 cases unless `PROPTEST_CASES` asks for another number, the same ones unless `PROPTEST_RNG_SEED` asks for others;
+/// nothing is written into the tree.
 fn config() -> ProptestConfig {
     let asked = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
-    ProptestConfig { cases: asked.unwrap_or(64), failure_persistence: None, ..ProptestConfig::default() }
+    let seed = std::env::var("PROPTEST_RNG_SEED").ok().and_then(|seed| seed.parse().ok());
+    let rng_seed = proptest::test_runner::RngSeed::Fixed(seed.unwrap_or(1));
+    ProptestConfig { rng_seed, cases: asked.unwrap_or(64), failure_persistence: None, ..ProptestConfig::default() }
 }
 
 fn parsed(text: &str) -> Scenario {

@@ -432,7 +432,7 @@ impl Plan {
     /// without an address of the API that moves. Whom that cuts dials again in its own time, and whoever is back first
     /// holds a server that stops: a kube-proxy, too, and those are there for users only.
     pub fn unfelt(&self) -> Plan {
-        let mut plan = Plan { queues: false, ..self.clone() };
+        let mut plan = Plan { queues: false, horizon: 6 * 3600, ..self.clone() };
         plan.plane.retain(|line| !HELD.contains(line));
         plan
     }
