@@ -1,6 +1,7 @@
 //! What the roll of a large fleet costs: 5,000 nodes, 150,000 pods, once.
 //!
-//! `cargo bench --bench fleet`. The most memory that the process had is what the operating system says (Linux only).
+//! `cargo bench --bench fleet`; with `-- 13` the fleet has 13 times as many nodes and apps.
+//! The most memory that the process had is what the operating system says (Linux only).
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -8,13 +9,16 @@ use std::time::Instant;
 use rollproof::scenario;
 use rollproof::sim::{self, Watch};
 
-/// Pods of the fleet.
+/// Workers and pods of the fleet.
+const NODES: u64 = 5_000;
 const PODS: u64 = 150_000;
 
 #[expect(clippy::print_stdout, clippy::disallowed_methods, reason = "a bench tells its figures, and takes the time")]
 fn main() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/perf/fleet-5000.toml");
-    let scenario = match scenario::load(&path, &[], None) {
+    let times: u64 = std::env::args().find_map(|word| word.parse().ok()).unwrap_or(1);
+    let text = std::fs::read_to_string(path).expect("the fleet is there");
+    let scenario = match scenario::parse("fleet.toml", &multiplied(&text, times), &[], None) {
         Ok(scenario) => scenario,
         Err(refused) => panic!("the fleet does not load:\n{refused}"),
     };
@@ -26,14 +30,25 @@ fn main() {
     let seconds = start.elapsed().as_secs_f64();
     let outcome = finished.outcome;
     println!(
-        "fleet-5000: {:?}, {} events, {:.1} simulated hours in {seconds:.1} s",
+        "fleet-{}: {:?}, {} events, {:.1} simulated hours in {seconds:.1} s",
+        NODES * times,
         outcome.verdict,
         outcome.events,
         outcome.sim_seconds / 3600.0
     );
     if let Some(bytes) = peak_bytes() {
-        println!("memory at its peak: {} MB, {} bytes a pod", bytes / 1_000_000, bytes / PODS);
+        println!("memory at its peak: {} MB, {} bytes a pod", bytes / 1_000_000, bytes / (PODS * times));
     }
+    outcome.reasons.iter().for_each(|reason| println!("{}: {}", reason.law, reason.message));
+}
+
+/// The fleet with so many times its workers and apps.
+fn multiplied(text: &str, times: u64) -> String {
+    let app = text.lines().find_map(|line| line.strip_prefix("app-002")).expect("it has a second app");
+    let apps = text.matches("replicas = 500").count() as u64;
+    let more: String = (apps + 1..=apps * times).map(|number| format!("app-{number}{app}\n")).collect();
+    let text = text.replace("[app]\n", &format!("[app]\n{more}"));
+    text.replace(&format!("count = {NODES}"), &format!("count = {}", NODES * times))
 }
 
 /// The process's largest resident set.
