@@ -19,7 +19,7 @@ use crate::world::spec::Spec;
 /// About so many placements are run to the end whatever is known of their like.
 const CHECKED: u64 = 64;
 /// Up to so many placements each is run: that takes seconds.
-const FEW: u64 = 20_000;
+const FEW: u64 = 40_000;
 
 /// Which placements of a fault are run, and how far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
