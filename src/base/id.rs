@@ -3,6 +3,8 @@
 use std::marker::PhantomData;
 use std::ops::{Index, IndexMut};
 
+use super::room::push_long;
+
 /// A dense index with a type of its own.
 pub trait Id: Copy {
     /// The id with this index.
@@ -52,7 +54,7 @@ impl<I: Id, T> IdVec<I, T> {
     /// Appends an item and returns its id.
     pub fn push(&mut self, item: T) -> I {
         let id = I::from_index(self.items.len());
-        self.items.push(item);
+        push_long(&mut self.items, item);
         id
     }
     /// Number of items.
@@ -82,6 +84,17 @@ impl<I: Id, T> IdVec<I, T> {
     /// All ids with their items, in order.
     pub fn entries(&self) -> impl DoubleEndedIterator<Item = (I, &T)> {
         self.items.iter().enumerate().map(|(index, item)| (I::from_index(index), item))
+    }
+}
+
+impl<I: Id, T: Clone> IdVec<I, T> {
+    /// The item, to change; as many more of `unknown` as are needed for that come before it.
+    #[inline]
+    pub fn entry(&mut self, id: I, unknown: T) -> &mut T {
+        while self.items.len() <= id.index() {
+            self.push(unknown.clone());
+        }
+        &mut self[id]
     }
 }
 

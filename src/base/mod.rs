@@ -1,14 +1,17 @@
 //! Floor 1: time, ids, quantities and versions. Plain values without behaviour of the cluster.
 
 pub mod id;
+pub(crate) mod id_set;
 pub mod name;
 pub mod pages;
 pub mod pool;
 pub mod quantity;
+pub(crate) mod room;
 pub mod time;
 pub mod version;
 
 pub use id::{Id, IdVec};
+pub(crate) use id_set::IdSet;
 pub use name::Name;
 pub use pages::Pages;
 pub use pool::Pool;

@@ -2,7 +2,7 @@
 
 use std::ops::{Index, IndexMut};
 
-use super::Pages;
+use super::IdVec;
 
 crate::ids! {
     /// Where an item of a [`Pool`] is.
@@ -12,14 +12,14 @@ crate::ids! {
 /// Items by place; whoever puts one in keeps its place.
 #[derive(Clone, Debug)]
 pub struct Pool<T> {
-    items: Pages<Spot, T>,
+    items: IdVec<Spot, T>,
     free: Vec<u32>,
 }
 
 impl<T> Pool<T> {
     /// No items.
     pub const fn new() -> Self {
-        Pool { items: Pages::new(), free: Vec::new() }
+        Pool { items: IdVec::new(), free: Vec::new() }
     }
     /// Puts an item in; its place.
     pub fn put(&mut self, item: T) -> u32 {

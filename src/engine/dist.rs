@@ -52,6 +52,16 @@ impl Dist {
     /// A value of this distribution.
     #[inline]
     pub fn sample(&self, draw: &mut Draw) -> Span {
+        // Most delays are of this kind, and cost less than a call.
+        if let Dist::Uniform { low, high } = *self {
+            low + draw.span_below(high - low)
+        } else {
+            self.sample_of_any(draw)
+        }
+    }
+
+    #[inline(never)]
+    fn sample_of_any(&self, draw: &mut Draw) -> Span {
         match *self {
             Dist::Fixed(span) => span,
             Dist::Uniform { low, high } => low + draw.span_below(high - low),
@@ -132,28 +142,52 @@ impl Prepared {
     #[inline]
     pub(crate) fn sample(&self, draw: &mut Draw) -> Span {
         match self.dist {
-            Dist::LogNormal { median, .. } if self.sigma > 0.0 => times_exp(median, self.sigma * draw.normal()),
+            Dist::LogNormal { median, .. } if self.sigma > 0.0 => times_exp(median, [self.sigma * draw.normal()])[0],
             dist => dist.sample(draw),
         }
     }
+
+    /// A value for each of so many draws. One log-normal value is a long chain of steps that wait for each other; several
+    /// take hardly longer.
+    pub(crate) fn samples<const N: usize>(&self, draw: impl Fn(usize) -> Draw) -> [Span; N] {
+        let mut values = [Span::ZERO; N];
+        let places = values.iter_mut().enumerate();
+        match self.dist {
+            Dist::LogNormal { median, .. } if self.sigma > 0.0 => {
+                let mut shares = [0.0; N];
+                shares.iter_mut().enumerate().for_each(|(place, share)| *share = draw(place).open_unit());
+                return times_exp(median, normal::quantiles(shares).map(|sigmas| self.sigma * sigmas));
+            }
+            Dist::Uniform { low, high } => {
+                places.for_each(|(place, value)| *value = low + draw(place).span_below(high - low))
+            }
+            dist => places.for_each(|(place, value)| *value = dist.sample(&mut draw(place))),
+        }
+        values
+    }
 }
 
-/// `span` times e to this power, rounded to the microsecond. Few digits of the power tell which microsecond that is, unless
-/// it lies right between two.
-fn times_exp(span: Span, power: f64) -> Span {
+/// `span` times e to each of these powers, rounded to the microsecond. Few digits of a power tell which microsecond that is,
+/// unless it lies right between two.
+#[inline]
+fn times_exp<const N: usize>(span: Span, powers: [f64; N]) -> [Span; N] {
     /// Up to so many microseconds the error of [`rough_exp`] stays below a tenth of the margin.
     const LONGEST: f64 = 1e6;
     const MARGIN: f64 = 1e-3;
-    let micros = span.as_nanos() as f64 * 1e-3 * rough_exp(power) + 0.5;
-    let whole = micros as u32;
-    match power.abs() <= 4.0 && micros < LONGEST && (MARGIN..1.0 - MARGIN).contains(&(micros - f64::from(whole))) {
-        true => Span::micros(whole.into()),
-        false => times(span, libm::exp(power)),
+    /// A sum with this has no bits left for a fraction: its lowest ones are the other number, rounded.
+    const WHOLE: f64 = (1_u64 << 52) as f64;
+    let (mut spans, mut sure) = ([Span::ZERO; N], true);
+    for (value, power) in spans.iter_mut().zip(powers) {
+        let micros = span.as_nanos() as f64 * 1e-3 * rough_exp(power);
+        sure &= (power.abs() <= 4.0) & (micros < LONGEST) & ((micros - (micros + WHOLE - WHOLE)).abs() < 0.5 - MARGIN);
+        *value = Span::nanos(u64::from((micros + WHOLE).to_bits() as u32) * MICRO);
     }
+    if sure { spans } else { powers.map(|power| times(span, libm::exp(power))) }
 }
 
 /// e to a power between -4 and 4, to ten digits, without a branch or a division: the series of a 16th of it, squared four
 /// times.
+#[inline]
 fn rough_exp(power: f64) -> f64 {
     let x = power / 16.0;
     let (x2, x4) = (x * x, x * x * (x * x));
@@ -181,7 +215,7 @@ fn log_normal(median: Span, p99: Span, sigmas: f64) -> Span {
     if p99 <= median || median.is_zero() {
         return median;
     }
-    times_exp(median, sigma(median, p99) * sigmas)
+    times_exp(median, [sigma(median, p99) * sigmas])[0]
 }
 
 /// The deviation of the logarithm.
@@ -348,7 +382,20 @@ mod tests {
             let exact = libm::exp(power);
             assert!(power.abs() > 4.0 || (rough_exp(power) / exact - 1.0).abs() < 1e-10, "{power}");
             for span in [Span::nanos(1_500), Span::millis(3), Span::secs(40), Span::FOREVER] {
-                assert_eq!(times_exp(span, power), times(span, exact), "{span} {power}");
+                assert_eq!(times_exp(span, [power]), [times(span, exact)], "{span} {power}");
+            }
+        }
+    }
+
+    #[test]
+    fn values_side_by_side_are_those_drawn_one_by_one() {
+        let draws = crate::engine::Draws::new(7, 1);
+        let (low, high) = (Span::millis(2), Span::millis(90));
+        for dist in [Dist::LogNormal { median: low, p99: high }, Dist::Uniform { low, high }] {
+            for first in (0..8_000).step_by(8) {
+                let draw = |place: usize| draws.at(0, crate::base::Name(1), first + place as u64);
+                let single: [Span; 8] = std::array::from_fn(|place| dist.sample(&mut draw(place)));
+                assert_eq!(Prepared::from(dist).samples(draw), single);
             }
         }
     }

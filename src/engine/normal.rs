@@ -5,10 +5,32 @@
 /// Relative error about 1e-16. Infinite at 0 and 1, and outside of them. M. J. Wichura, "Algorithm AS 241: The
 /// percentage points of the normal distribution", Applied Statistics 37(3), 1988, routine PPND16.
 pub fn quantile(p: f64) -> f64 {
-    let from_middle = p - 0.5;
-    if from_middle.abs() <= 0.425 {
-        return from_middle * ratio(&MIDDLE, 0.425 * 0.425 - from_middle * from_middle);
+    if is_in_the_middle(p) { of_the_middle(p) } else { of_a_tail(p) }
+}
+
+/// The same of several. Most lie in the middle, and are worked out side by side.
+pub(super) fn quantiles<const N: usize>(shares: [f64; N]) -> [f64; N] {
+    let mut all = shares;
+    all.iter_mut().for_each(|p| *p = of_the_middle(*p));
+    for (value, p) in all.iter_mut().zip(shares).filter(|(_, p)| !is_in_the_middle(*p)) {
+        *value = of_a_tail(p);
     }
+    all
+}
+
+fn is_in_the_middle(p: f64) -> bool {
+    (p - 0.5).abs() <= 0.425
+}
+
+#[inline]
+fn of_the_middle(p: f64) -> f64 {
+    let from_middle = p - 0.5;
+    from_middle * ratio(&MIDDLE, 0.425 * 0.425 - from_middle * from_middle)
+}
+
+#[inline(never)]
+fn of_a_tail(p: f64) -> f64 {
+    let from_middle = p - 0.5;
     let tail = p.min(1.0 - p);
     if tail <= 0.0 {
         return f64::INFINITY.copysign(from_middle);
@@ -24,6 +46,7 @@ pub fn quantile(p: f64) -> f64 {
 /// A rational function: coefficients of the numerator and denominator, highest power first.
 type Rational = [[f64; 8]; 2];
 
+#[inline]
 fn ratio([above, below]: &Rational, x: f64) -> f64 {
     let polynomial = |coefficients: &[f64; 8]| coefficients.iter().fold(0.0, |sum, c| sum * x + c);
     polynomial(above) / polynomial(below)

@@ -65,11 +65,17 @@ pub struct Queue<E> {
 }
 
 /// The buckets of one digit; without memory until the first entry comes.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 struct Level<E> {
     /// Bit `i` stands for "bucket `i` has entries".
     occupied: u64,
     buckets: Vec<Vec<Entry<E>>>,
+}
+
+impl<E: Clone> Clone for Level<E> {
+    fn clone(&self) -> Self {
+        Level { occupied: self.occupied, buckets: if self.occupied == 0 { Vec::new() } else { self.buckets.clone() } }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -7,7 +7,8 @@ use super::covered::Covered;
 use super::identities::Identities;
 use super::probed::Probed;
 use super::{Heard, Lasting};
-use crate::base::{IdVec, Pages, Time};
+use crate::base::room::push_long;
+use crate::base::{IdVec, Time};
 use crate::world::ids::{ActorId, AppId, PodId};
 use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
 use crate::world::spec::BudgetRule;
@@ -156,7 +157,7 @@ pub struct Figures {
     /// The last time that a pod became Ready.
     pub last_ready: Time,
     /// How many moves each pod stands for.
-    depth: Pages<PodId, u16>,
+    depth: IdVec<PodId, u16>,
     /// Apps whose number of healthy pods has changed since the plan last moved on.
     changed: Vec<AppId>,
     /// The steps that have not ended, each with its place among all.
@@ -175,6 +176,11 @@ impl Quorum {
 }
 
 impl Figures {
+    /// The phases that have begun and not ended, in order of their start.
+    pub(crate) fn open_steps(&self) -> impl Iterator<Item = &StepSpan> {
+        self.open.iter().map(|(_, place)| &self.steps[*place])
+    }
+
     /// A cluster of these many voters, led in `term`, with each app's pods all healthy.
     pub fn new(voters: u32, term: u64, replicas: impl Iterator<Item = u32>) -> Figures {
         let margin = i64::from(voters) - i64::from(voters / 2 + 1);
@@ -209,7 +215,7 @@ impl Figures {
             probed: Probed::default(),
             last_progress: Time::ZERO,
             last_ready: Time::ZERO,
-            depth: Pages::new(),
+            depth: IdVec::new(),
             changed: Vec::new(),
             open: Vec::new(),
             demands_on: None,
@@ -243,7 +249,7 @@ impl Figures {
             Fact::StepBegan { actor, unit, phase } => {
                 self.progress(heard.at);
                 self.open.push((unit, self.steps.len()));
-                self.steps.push(StepSpan { actor, unit, phase, start: heard.at, end: None });
+                push_long(&mut self.steps, StepSpan { actor, unit, phase, start: heard.at, end: None });
             }
             Fact::StepEnded { actor, unit, phase } => {
                 self.progress(heard.at);

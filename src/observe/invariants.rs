@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Heard;
-use crate::base::{Id, Pages, Span, Time};
+use crate::base::{Id, IdVec, Span, Time};
 use crate::world::ids::{GroupId, NodeId, PodId};
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
@@ -134,7 +134,7 @@ impl Past {
 #[derive(Clone, Debug, Default)]
 pub struct Invariants {
     last: Time,
-    pods: Pages<PodId, Past>,
+    pods: IdVec<PodId, Past>,
     /// When containers were last told to end; of pods that are gone with their containers, nobody asks any more.
     sigterms: BTreeMap<PodId, Time>,
     /// Machines launched in this run that have not registered yet.

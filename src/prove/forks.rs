@@ -73,6 +73,8 @@ pub(super) struct Placed(usize, Trigger);
 /// A run that is held right before a moment, and the faults that strike then.
 pub(super) struct Fork {
     held: Simulation,
+    /// Its first moment, counted from the start.
+    moment: u64,
     pub(super) at: Time,
     /// How many events were scheduled when a scenario with such a fault sets its alarm.
     armed: u64,
@@ -92,6 +94,11 @@ impl Fork {
 
     pub(super) fn sample(&self) -> impl Iterator<Item = Branch<'_>> {
         self.sample.iter().map(move |placed| (self, placed))
+    }
+
+    /// What tells the run with this fault from others. Phases that begin together are one moment under several names.
+    pub(super) const fn key(&self, placed: &Placed) -> (u64, usize) {
+        (self.moment, placed.0)
     }
 
     /// The run with this fault.
@@ -187,7 +194,7 @@ impl<'a> Forks<'a> {
             }
         }
         let branches = !standing.is_empty() || !sample.is_empty();
-        branches.then(|| Fork { held: self.run.clone(), at, armed, standing, sample })
+        branches.then(|| Fork { held: self.run.clone(), moment: first, at, armed, standing, sample })
     }
 }
 

@@ -1,6 +1,7 @@
 //! One fault, enumerated: every kind, every target, every moment that matters. Runs branch off the fault-free run; of alike
 //! ones the first is run, unless every one is asked for.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
@@ -115,7 +116,15 @@ fn run_all(
         let run = || seen(|| fork.branch(&fault), &[(&fault, fork.at)], (plan, ground.days), calm, stop);
         caught(ground.seed, || vec![fault.keys(&plan.spec)], run)
     };
-    added(crew.side_by_side(branches, one))
+    let (mut places, mut distinct) = (BTreeMap::new(), Vec::new());
+    for &(fork, placed) in branches {
+        places.entry(fork.key(placed)).or_insert_with(|| {
+            distinct.push((fork, placed));
+            distinct.len() - 1
+        });
+    }
+    let ran = crew.side_by_side(&distinct, one);
+    added(branches.iter().map(|(fork, placed)| ran[places[&fork.key(placed)]].clone()))
 }
 
 /// What is kept of a branch that has these faults. It is followed until they are over where it is known how the plan goes

@@ -1,8 +1,10 @@
 //! Drives actors: wakes them when what they wait for has come, carries out their orders, remembers why they wait.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::base::{Id, Time};
+use crate::observe::figures::Figures;
 use crate::scenario::Scenario;
 use crate::strategy::rollout_restart::RolloutRestart;
 use crate::strategy::{Actor, NotYet, Orders, Wait};
@@ -13,7 +15,7 @@ use crate::world::messages::command::Answer;
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::messages::effects::Outcome;
 use crate::world::messages::event::Event;
-use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
+use crate::world::messages::fact::{Fact, Loss};
 use crate::world::messages::reported::{Changes, StaticPod};
 
 /// One actor and what it waits for.
@@ -22,17 +24,13 @@ struct Driver {
     actor: Box<dyn Actor>,
     /// The plan's actor before its first call: its tool may die and be started again, by a fault that the scenario has
     /// or by one that a proof adds to a run under way.
-    fresh: Option<Box<dyn Actor>>,
+    fresh: Option<Arc<dyn Actor>>,
     /// Its tool is dead: nothing reaches it.
     dead: bool,
     /// Orders given so far, by all processes of the tool.
     orders: u32,
     /// Orders of earlier processes of the tool: answers to them reach nobody.
     orders_before: u32,
-    /// Phases that it is in, each with the number of those that began before it.
-    open: BTreeMap<(Unit, StepPhase), u64>,
-    /// Phases that have begun.
-    begun: u64,
     client: ClientId,
     wait: Wait,
     /// Whether one of its polls finds any change at all, and there was none since it acted: a later one wakes it no sooner.
@@ -58,13 +56,15 @@ pub(super) struct Drivers {
     drivers: Vec<Driver>,
     /// Scratch for masters' static pods.
     static_pods: Vec<[StaticPod; 4]>,
+    /// Room for what an actor puts out; empty between two calls.
+    orders: Orders,
 }
 
 impl Drivers {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> Drivers {
         let mut drivers = Drivers::default();
         drivers.add(scenario.strategy.actor(), None, world);
-        drivers.drivers[0].fresh = Some(scenario.strategy.actor());
+        drivers.drivers[0].fresh = Some(scenario.strategy.actor().into());
         for (app, asked) in scenario.spec.apps.entries() {
             if let Some(at) = asked.restart_at {
                 drivers.add(Box::new(RolloutRestart::new(app, Time::ZERO + at)), None, world);
@@ -88,8 +88,6 @@ impl Drivers {
             dead: false,
             orders: 0,
             orders_before: 0,
-            open: BTreeMap::new(),
-            begun: 0,
             client,
             wait: Wait::until(Time::ZERO),
             looks_at_anything: false,
@@ -172,15 +170,17 @@ impl Drivers {
     }
 
     /// The plan's tool dies, or is started again.
-    pub(super) fn disturb(&mut self, disturbance: Option<Disturbance>, world: &mut World) {
+    pub(super) fn disturb(&mut self, disturbance: Option<Disturbance>, figures: &Figures, world: &mut World) {
         let Some(driver) = self.drivers.first_mut().filter(|driver| driver.ended.is_none()) else { return };
         match disturbance {
             Some(Disturbance::StopPlan) => {
                 let actor = ActorId::from_index(0);
-                let mut open: Vec<((Unit, StepPhase), u64)> = std::mem::take(&mut driver.open).into_iter().collect();
-                open.sort_unstable_by_key(|(_, number)| *number);
-                let ends = |((unit, phase), _)| Fact::StepEnded { actor, unit, phase };
-                world.effects().facts.extend(open.into_iter().map(ends));
+                let open = figures.open_steps().filter(|step| step.actor == actor);
+                world.effects().facts.extend(open.map(|step| Fact::StepEnded {
+                    actor,
+                    unit: step.unit,
+                    phase: step.phase,
+                }));
                 driver.dead = true;
                 driver.wait = Wait::default();
                 driver.blocked.clear();
@@ -247,9 +247,9 @@ impl Drivers {
         if driver.ended.is_some() || driver.dead {
             return;
         }
-        let mut orders = Orders::default();
+        let orders = &mut self.orders;
         let api = world.reported(driver.client, &mut self.static_pods);
-        driver.wait = driver.actor.act(&world.view(api, &self.static_pods), answers, &mut orders);
+        driver.wait = driver.actor.act(&world.view(api, &self.static_pods), answers, orders);
         if api.is_err() && world.may_answer(driver.client) {
             // The next look dials anew, and need not find what this one found.
             let again = driver.wait.looks().map(|(poll, _)| poll.after(world.now()));
@@ -261,37 +261,31 @@ impl Drivers {
         let actor = ActorId::from_index(index);
         let client = driver.client;
         if !orders.blocked.is_empty() || !orders.commands.is_empty() {
-            driver.blocked = std::mem::take(&mut orders.blocked);
+            driver.blocked.clear();
+            std::mem::swap(&mut driver.blocked, &mut orders.blocked);
         }
-        driver.remarks.extend(orders.remarks.drain(..).map(|remark| (world.now(), remark)));
+        if !orders.remarks.is_empty() {
+            driver.remarks.extend(orders.remarks.drain(..).map(|remark| (world.now(), remark)));
+        }
         let facts = &mut world.effects().facts;
-        for (unit, phase, begins) in &orders.phases {
-            if *begins {
-                driver.open.insert((*unit, *phase), driver.begun);
-                driver.begun += 1;
+        for (unit, phase, begins) in orders.phases.drain(..) {
+            facts.push(if begins {
+                Fact::StepBegan { actor, unit, phase }
             } else {
-                driver.open.remove(&(*unit, *phase));
-            }
+                Fact::StepEnded { actor, unit, phase }
+            });
         }
-        facts.extend(orders.phases.iter().map(|(unit, phase, begins)| match begins {
-            true => Fact::StepBegan { actor, unit: *unit, phase: *phase },
-            false => Fact::StepEnded { actor, unit: *unit, phase: *phase },
-        }));
-        facts.extend(orders.rollouts.iter().map(|(app, stage, percent)| Fact::RolloutIs {
-            app: *app,
-            stage: *stage,
-            percent: *percent,
-        }));
-        if let Some(ended) = orders.ended {
+        for (app, stage, percent) in orders.rollouts.drain(..) {
+            facts.push(Fact::RolloutIs { app, stage, percent });
+        }
+        if let Some(ended) = orders.ended.take() {
             facts.push(Fact::PlanEnded { actor, completed: ended.is_ok() });
             driver.ended = Some(ended);
         }
-        let driver = &mut self.drivers[index];
         driver.asked += orders.commands.len() as u32;
-        let before = driver.orders_before;
-        for (order, command) in orders.commands {
-            let number = before + order;
-            self.drivers[index].orders = number + 1;
+        for (order, command) in orders.commands.drain(..) {
+            let number = driver.orders_before + order;
+            driver.orders = number + 1;
             world.order(actor, client, number, command);
         }
         self.arm(index, world);

@@ -230,8 +230,10 @@ fn requests(run: &Simulation) -> Requests {
                 *all.by_cause.entry(loss.name().to_owned()).or_default() += count;
             }
         }
-        add(all.by_app.entry(app.name.clone()).or_default(), &share);
-        all.by_client.insert(format!("{}/{}", app.name, asked.name), share);
+        if !run.brief {
+            add(all.by_app.entry(app.name.clone()).or_default(), &share);
+            all.by_client.insert(format!("{}/{}", app.name, asked.name), share);
+        }
     }
     all.exposed_s = run.figures.exposed.total(run.world.now()).as_secs_f64();
     all
@@ -271,7 +273,7 @@ fn pods(run: &Simulation) -> PodFigures {
     PodFigures {
         moves: run.figures.moves(),
         max_moves_of_one: run.figures.apps.iter().map(|app| app.moves_max).max().unwrap_or(0),
-        min_ready: names.zip(ready).collect(),
+        min_ready: if run.brief { BTreeMap::new() } else { names.zip(ready).collect() },
     }
 }
 

@@ -111,12 +111,12 @@ pub struct Simulation {
     invariants: Invariants,
     digest: Digest,
     recorder: Option<Recorder>,
-    demands: Vec<Demand>,
+    demands: Arc<[Demand]>,
     /// A plan that only waits for something to change, while nothing new was reached for this long, has stalled.
     stall_after: Span,
     /// Of its outcome only what proofs add up is wanted.
-    brief: bool,
-    names: Names,
+    pub(super) brief: bool,
+    names: Arc<Names>,
     pub(super) events: u64,
     pub(super) seed: u64,
     /// Events so far at this moment.
@@ -204,7 +204,7 @@ impl Simulation {
             digest: Digest::default(),
             recorder: trace.then(Recorder::default),
             brief: false,
-            names,
+            names: Arc::new(names),
             events: 0,
             seed,
             at_once: (Time::ZERO, 0),
@@ -217,7 +217,7 @@ impl Simulation {
     }
 
     /// The same run, whose outcome leaves out what no proof adds up: how long answers took, how many are under way at the
-    /// end, and the steps of the upgrade.
+    /// end, what each app had, and the steps of the upgrade.
     pub(crate) fn briefly(mut self) -> Simulation {
         self.brief = true;
         self.world.forgo_latencies();
@@ -305,25 +305,14 @@ impl Simulation {
         (waits && next > given_up).then(|| (now.max(given_up), Ending::Stalled(self.drivers.blocker(&self.world))))
     }
 
+    #[inline(always)]
     pub(super) fn step_next(&mut self) -> Result<(), InternalError> {
         let Some(popped) = self.world.effects().queue.pop() else { return Ok(()) };
         let (seq, pushed) = (popped.seq, self.world.effects().queue.pushed());
         self.events += 1;
         self.count_at_once(popped.at)?;
-        match self.world.step(popped) {
-            Some(Outside::Alarm { actor, alarm }) => self.drivers.alarm(actor, alarm, &mut self.world),
-            Some(Outside::Answer { actor, order, result }) => {
-                self.drivers.answer(actor, order, result, &mut self.world);
-            }
-            Some(Outside::Strike(fault)) => {
-                let happens = self.faults.strike(fault, &mut self.world);
-                self.drivers.disturb(happens, &mut self.world);
-            }
-            Some(Outside::Repair(fault)) => {
-                let mends = self.faults.repair(fault, &mut self.world);
-                self.drivers.disturb(mends, &mut self.world);
-            }
-            None => {}
+        if let Some(outside) = self.world.step(popped) {
+            self.step_outside(outside);
         }
         if self.world.has_changes() {
             let changes = self.world.take_changes();
@@ -335,6 +324,24 @@ impl Simulation {
             return Ok(());
         }
         self.hear(seq, pushed)
+    }
+
+    #[inline(never)]
+    fn step_outside(&mut self, outside: Outside) {
+        match outside {
+            Outside::Alarm { actor, alarm } => self.drivers.alarm(actor, alarm, &mut self.world),
+            Outside::Answer { actor, order, result } => {
+                self.drivers.answer(actor, order, result, &mut self.world);
+            }
+            Outside::Strike(fault) => {
+                let happens = self.faults.strike(fault, &mut self.world);
+                self.drivers.disturb(happens, &self.figures, &mut self.world);
+            }
+            Outside::Repair(fault) => {
+                let mends = self.faults.repair(fault, &mut self.world);
+                self.drivers.disturb(mends, &self.figures, &mut self.world);
+            }
+        }
     }
 
     fn count_at_once(&mut self, at: Time) -> Result<(), InternalError> {
@@ -438,7 +445,7 @@ impl Simulation {
 }
 
 /// What each budget demands when all pods of its apps are there. Percentages round up.
-fn demands(spec: &Spec) -> Vec<Demand> {
+fn demands(spec: &Spec) -> Arc<[Demand]> {
     let demand = |budget: &BudgetSpec| {
         let replicas: u32 = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
         let scaled = budget.apps.iter().any(|app| spec.apps[*app].hpa.is_some());

@@ -12,6 +12,7 @@ use crate::world::messages::reported::{Goal, Instance, MemberList, Reported, Sta
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
 use crate::world::store::{ApiError, Change, NodeObject, NodeReady, Phase, Store};
+use crate::world::tables::census::Census;
 use crate::world::testkit::small_spec;
 
 /// From an order to the API until its answer.
@@ -249,6 +250,8 @@ impl Stage {
         assert!(self.calls < CALLS_MAX, "the actor is called without end:\n{}", self.transcript());
         self.changed = false;
         let answers = std::mem::take(&mut self.answers);
+        let mut census = Census::default();
+        self.instances.iter().for_each(|it| census.add(it.pool, it.slot, it.running && !it.detached));
         let seen = Reported {
             now: self.now,
             api: self.api,
@@ -260,6 +263,7 @@ impl Stage {
             fleet: None,
             store: &self.store,
             instances: &self.instances,
+            census: &census,
             static_pods: &self.static_pods,
             traffic: None,
             refused: &[],

@@ -64,6 +64,10 @@ impl<'a, 'r> Turn<'a, 'r> {
     pub fn answers_any(&self, from: u32, to: u32) -> bool {
         self.answers.iter().any(|answer| (from..=to).contains(&answer.order))
     }
+    /// The order that a budget has refused, if that is all that this call brings.
+    pub(super) fn only_refusal(&self) -> Option<u32> {
+        if let [Answer { order, result: Err(ApiError::TooManyRequests) }] = self.answers { Some(*order) } else { None }
+    }
     /// What somebody says that it waits for, and why, kept apart from what this call has gathered so far.
     pub fn apart(&mut self, says: impl FnOnce(&mut Self)) -> Part {
         let (wait, blocked) = (std::mem::take(&mut self.wait), std::mem::take(&mut self.orders.blocked));
@@ -72,6 +76,7 @@ impl<'a, 'r> Turn<'a, 'r> {
         Part::new(wait, std::mem::replace(&mut self.orders.blocked, blocked))
     }
     /// Waits for what a part waits for of which nothing has come.
+    #[inline]
     pub fn part(&mut self, part: &Part) {
         self.until(part.alarm().unwrap_or(Time::NEVER));
         self.wait.parts.push(part.clone());
@@ -102,6 +107,7 @@ impl<'a, 'r> Turn<'a, 'r> {
         self.wait.polls.push((poll, sight));
     }
     /// Why it waits; the same reason may be given more than once.
+    #[inline]
     pub fn blocked(&mut self, reason: NotYet) {
         self.orders.blocked.push(reason);
     }

@@ -2,7 +2,6 @@
 //!
 //! Source: kops `pkg/validation/validate_cluster.go`. Not looked at, as there: etcd's members, users' workloads, budgets.
 
-use crate::base::{Id, IdVec};
 use crate::world::ids::{MasterId, NodeId, PodId, PoolId};
 use crate::world::messages::reported::{Instance, Reported};
 use crate::world::store::{NodeReady, Phase};
@@ -96,8 +95,6 @@ pub(super) struct Looked {
     at: Option<(u64, Option<Invalid>)>,
     /// The fleet that it was found of.
     fleet: Option<u64>,
-    /// All machines before this one have gone.
-    first: usize,
 }
 
 impl Looked {
@@ -126,9 +123,7 @@ impl Looked {
         let machines = match (self.at, seen.mark) {
             (Some((at, found)), Some(mark)) if at == mark => found,
             (_, mark) => {
-                let goes = |node: &usize| !seen.instance(NodeId::from_index(*node)).running;
-                self.first += (self.first..seen.machines()).take_while(goes).count();
-                let found = machines_invalid(seen, self.first, relevant);
+                let found = machines_invalid(seen, relevant);
                 self.fleet = seen.fleet;
                 self.at = mark.map(|mark| (mark, found));
                 found
@@ -146,32 +141,21 @@ pub(super) fn invalid(seen: &Reported<'_>, relevant: Relevant) -> Option<Invalid
     if seen.flattered {
         return None;
     }
-    machines_invalid(seen, 0, relevant).or_else(|| critical_invalid(seen))
+    machines_invalid(seen, relevant).or_else(|| critical_invalid(seen))
 }
 
-/// The first failure among the machines from index `first` on.
-fn machines_invalid(seen: &Reported<'_>, first: usize, relevant: Relevant) -> Option<Invalid> {
-    let machines = || seen.instances().skip(first).filter(|(_, machine)| machine.running && !machine.detached);
-    let mut masters: Vec<(GroupKey, NodeId)> = Vec::new();
-    let mut running: IdVec<PoolId, u32> = seen.spec.pools.iter().map(|_| 0).collect();
-    for (node, machine) in machines() {
-        match GroupKey::of(machine) {
-            Some(group @ GroupKey::Master(_)) => masters.push((group, node)),
-            Some(GroupKey::Pool(pool)) => running[pool] += 1,
-            None => {}
-        }
-    }
-    let of_master = |group: GroupKey| {
-        let members = masters.iter().filter(|(other, _)| *other == group).map(|(_, node)| *node);
-        group_invalid(seen, group, members.clone().count() as u32, members)
+/// The first failure among the machines.
+fn machines_invalid(seen: &Reported<'_>, relevant: Relevant) -> Option<Invalid> {
+    let masters: Vec<NodeId> = seen.census.members(None).collect();
+    let of_master = |master: MasterId| {
+        let members = masters.iter().copied().filter(|node| seen.instance(*node).master == Some(master));
+        group_invalid(seen, GroupKey::Master(master), members.clone().count() as u32, members)
     };
     let of_pool = |pool: PoolId| {
-        let members = machines().filter(|(_, machine)| GroupKey::of(machine) == Some(GroupKey::Pool(pool)));
-        group_invalid(seen, GroupKey::Pool(pool), running[pool], members.map(|(node, _)| node))
+        group_invalid(seen, GroupKey::Pool(pool), seen.census.size(Some(pool)), seen.census.members(Some(pool)))
     };
-    let found =
-        (0..seen.spec.control_plane.replicas).map(|master| GroupKey::Master(MasterId(master))).find_map(of_master);
-    found.or_else(|| running.ids().filter(|pool| relevant.counts(*pool)).find_map(of_pool))
+    let found = (0..seen.spec.control_plane.replicas).map(MasterId).find_map(of_master);
+    found.or_else(|| seen.spec.pools.ids().filter(|pool| relevant.counts(*pool)).find_map(of_pool))
 }
 
 fn unfit(seen: &Reported<'_>, node: NodeId) -> Option<Invalid> {

@@ -54,7 +54,7 @@ impl Wait {
     /// The earliest tick, from `from` on, of a poll that finds something new in these changes.
     pub fn tick(&self, changes: &Changes, from: Time) -> Option<Time> {
         let own = self.polls.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
-        let parts = self.parts.iter().filter_map(|part| part.tick(changes, from));
+        let parts = self.parts.iter().filter(|part| part.may_find(changes)).filter_map(|part| part.tick(changes, from));
         own.chain(parts).min()
     }
 }
@@ -124,7 +124,7 @@ pub struct Part(Arc<Held>);
 /// What a part waits for, and why; its polls by what they look at, so that one look tells whether a change concerns
 /// them.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Held {
+pub(super) struct Held {
     alarm: Option<Time>,
     /// Polls for the end of a pod.
     ends: Vec<(PodId, Poll)>,
@@ -143,24 +143,61 @@ fn sifted(pod: PodId) -> (usize, u64) {
     ((pod.0 / u64::BITS) as usize % SIEVE, 1 << (pod.0 % u64::BITS))
 }
 
+impl Held {
+    /// With room for so many pods.
+    pub(super) fn of(pods: usize) -> Held {
+        Held { ends: Vec::with_capacity(pods), blocked: Vec::with_capacity(pods), ..Held::default() }
+    }
+
+    /// Waits at most until `at`. [`Time::NEVER`] adds nothing.
+    #[inline]
+    pub(super) fn until(&mut self, at: Time) {
+        if at < self.alarm.unwrap_or(Time::NEVER) {
+            self.alarm = Some(at);
+        }
+    }
+
+    /// Waits for a change of what this poll looks at, and then for its next tick.
+    #[inline(always)]
+    pub(super) fn poll(&mut self, poll: Poll, sight: Sight) {
+        match sight {
+            Sight::End(pod) => {
+                let (word, bit) = sifted(pod);
+                self.sieve[word] |= bit;
+                self.ends.push((pod, poll));
+            }
+            Sight::Machines | Sight::Anything | Sight::ControlPlane => {
+                if !self.others.contains(&(poll, sight)) {
+                    self.others.push((poll, sight));
+                }
+            }
+        }
+    }
+
+    /// Why it waits.
+    #[inline(always)]
+    pub(super) fn blocked(&mut self, reason: NotYet) {
+        self.blocked.push(reason);
+    }
+
+    pub(super) fn shared(self) -> Part {
+        Part(Arc::new(self))
+    }
+}
+
 impl Part {
     /// A part that waits for this, for these reasons.
     pub fn new(wait: Wait, blocked: Vec<NotYet>) -> Part {
         let mut held = Held { alarm: wait.alarm, blocked, ..Held::default() };
-        held.ends.reserve(wait.polls.len());
-        wait.looks().for_each(|(poll, sight)| match sight {
-            Sight::End(pod) => {
-                let (word, bit) = sifted(pod);
-                held.sieve[word] |= bit;
-                held.ends.push((pod, poll));
-            }
-            Sight::Machines | Sight::Anything | Sight::ControlPlane => {
-                if !held.others.contains(&(poll, sight)) {
-                    held.others.push((poll, sight));
-                }
-            }
-        });
-        Part(Arc::new(held))
+        wait.looks().for_each(|(poll, sight)| held.poll(poll, sight));
+        held.shared()
+    }
+
+    /// Whether these changes can concern it at all.
+    #[inline]
+    fn may_find(&self, changes: &Changes) -> bool {
+        let passes = |(word, bit): (usize, u64)| self.0.sieve[word] & bit != 0;
+        changes.api || !self.0.others.is_empty() || changes.ended.iter().any(|pod| passes(sifted(*pod)))
     }
 
     /// It looks again at this moment in any case.
@@ -195,10 +232,6 @@ impl Part {
 
     /// The earliest tick, from `from` on, of a poll for the end of this pod.
     fn finds_gone(&self, pod: PodId, from: Time) -> Option<Time> {
-        let (word, bit) = sifted(pod);
-        if self.0.sieve[word] & bit == 0 {
-            return None;
-        }
         self.0.ends.iter().filter(|(other, _)| *other == pod).map(|(_, poll)| poll.from(from)).min()
     }
 }

@@ -21,12 +21,13 @@ pub use settings::{Attempts, Bypass, DrainSettings, EVICT_RETRY, GONE_POLL, Skip
 
 use super::actor::{NotYet, Part, Poll};
 use super::turn::Turn;
+use super::wait::Held;
 use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::Reported;
 use crate::world::store::{ApiError, Revision};
-use task::{Task, TaskState, ask};
+use task::{Task, TaskState, Ticks, ask};
 
 /// Why a drain failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -195,12 +196,34 @@ impl Drain {
     /// Goes as far as it can now; the result once all tasks have returned.
     #[inline]
     pub fn step(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
-        if self.rests(turn) { None } else { self.go_on(turn) }
+        let Some(rest) = self.rest.as_ref().filter(|rest| self.is_undisturbed(rest, turn)) else {
+            return self.go_on(turn);
+        };
+        let answered = rest.asked.is_some_and(|(from, to)| turn.answers_any(from, to));
+        if !answered || self.is_refused_once_more(turn) { None } else { self.go_on(turn) }
+    }
+
+    /// Takes in the answers of this call; whether they leave its wait as it is. A budget refuses all pods of a node in a row:
+    /// the first refusal says when all are tried again, and the last answer has them named.
+    fn is_refused_once_more(&mut self, turn: &mut Turn<'_, '_>) -> bool {
+        let (Stage::Pods { deadline, tasks, .. }, Some(rest)) = (&mut self.stage, &self.rest) else { return false };
+        let Some(order) = turn.only_refusal().filter(|order| rest.asked.is_some_and(|(_, last)| *order < last)) else {
+            return false;
+        };
+        let asks = |task: &&mut Task| matches!(task.state, TaskState::Asking { order: own, .. } if own == order);
+        let Some(task) = tasks.iter_mut().find(asks) else { return false };
+        let poll = task.retries(&self.settings);
+        let is_awaited = rest.retries.contains(&poll) && rest.until <= poll.after(turn.now()).min(task.bypass);
+        if is_awaited {
+            task.step(self.node, &self.settings, *deadline, turn);
+        }
+        is_awaited
     }
 
     fn go_on(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
         self.cordon(turn);
         self.list(turn);
+        let moved = self.rest.as_ref().is_some_and(|rest| rest.bound != self.bound(turn.seen));
         let drained = match &mut self.stage {
             Stage::Cordon(_) | Stage::List => None,
             Stage::Failed(errors) => Some(Drained { pods: 0, retries429: 0, errors: std::mem::take(errors) }),
@@ -209,14 +232,22 @@ impl Drain {
                     *alert = Time::NEVER;
                     turn.remark(format!("alert: drain of {} goes on", turn.seen.instance(self.node).label));
                 }
+                if moved {
+                    miss(tasks, turn.seen.pods_on(self.node));
+                }
                 for task in tasks.iter_mut() {
-                    task.step(self.node, &self.settings, *deadline, turn);
+                    if task.is_due(turn) {
+                        task.step(self.node, &self.settings, *deadline, turn);
+                    }
                 }
                 release(tasks, &self.settings, turn);
                 ended(tasks).filter(|_| turn.now() >= *least)
             }
         };
-        self.rest = self.rest_from_now(turn);
+        match (self.rest_from_now(turn.seen), &mut self.rest) {
+            (Some(new), Some(rest)) => **rest = new,
+            (new, rest) => *rest = new.map(Box::new),
+        }
         drained
     }
 
@@ -230,52 +261,44 @@ impl Drain {
         }
     }
 
-    /// Whether nothing has come of what it waits for: then its pods are as it left them.
-    fn rests(&self, turn: &Turn<'_, '_>) -> bool {
-        let Some(rest) = &self.rest else { return false };
+    /// Whether nothing but answers can have come of what it waits for: then its pods are as it left them.
+    #[inline]
+    fn is_undisturbed(&self, rest: &Rest, turn: &Turn<'_, '_>) -> bool {
         let now = turn.now();
-        let answered = rest.asked.is_some_and(|(from, to)| turn.answers_any(from, to));
         now < rest.until
             && turn.seen.api.is_ok()
-            && !answered
             && rest.bound == self.bound(turn.seen)
             && !rest.retries.iter().any(|poll| poll.ticks_at(now))
     }
 
-    fn rest_from_now(&self, turn: &mut Turn<'_, '_>) -> Option<Box<Rest>> {
+    fn rest_from_now(&self, seen: &Reported<'_>) -> Option<Rest> {
         let Stage::Pods { deadline, alert, least, tasks } = &self.stage else { return None };
-        let part = turn.apart(|turn| {
-            turn.wait.polls.reserve(tasks.len());
-            turn.orders.blocked.reserve(tasks.len());
-            turn.until(*alert);
-            if ended(tasks).is_some() && turn.now() < *least {
-                turn.until(*least);
-                turn.blocked(NotYet::Pause);
-            }
-            for task in tasks {
-                task.arm(self.node, &self.settings, *deadline, turn);
-            }
-        });
-        let (known, bound) = (turn.seen.store().revision(), self.bound(turn.seen));
-        let by_time_too = self.settings.skip_wait.is_some() || self.settings.attempts.is_some();
-        let until = if by_time_too { Time::ZERO } else { part.alarm().unwrap_or(Time::NEVER) };
-        let mut rest = Rest { part, until, asked: None, retries: Vec::new(), known, bound };
+        let (mut held, mut asked, mut retries) = (Held::of(tasks.len()), None, Vec::new());
+        held.until(*alert);
+        if seen.now < *least && ended(tasks).is_some() {
+            held.until(*least);
+            held.blocked(NotYet::Pause);
+        }
         for task in tasks {
+            task.arm(self.node, &self.settings, *deadline, seen, &mut held);
             match task.state {
                 TaskState::Asking { order, .. } => {
-                    let (from, to) = rest.asked.unwrap_or((order, order));
-                    rest.asked = Some((from.min(order), to.max(order)));
+                    let (from, to) = asked.unwrap_or((order, order));
+                    asked = Some((order.min(from), order.max(to)));
                 }
                 TaskState::Refused { .. } => {
                     let poll = task.retries(&self.settings);
-                    if !rest.retries.contains(&poll) {
-                        rest.retries.push(poll);
+                    if !retries.contains(&poll) {
+                        retries.push(poll);
                     }
                 }
                 TaskState::Held | TaskState::Launching { .. } | TaskState::Leaving { .. } | TaskState::Over(_) => {}
             }
         }
-        Some(Box::new(rest))
+        let part = held.shared();
+        let by_time_too = self.settings.skip_wait.is_some() || self.settings.attempts.is_some();
+        let until = if by_time_too { Time::ZERO } else { part.alarm().unwrap_or(Time::NEVER) };
+        Some(Rest { part, until, asked, retries, known: seen.store().revision(), bound: self.bound(seen) })
     }
 
     fn bound(&self, seen: &Reported<'_>) -> (usize, Option<PodId>) {
@@ -324,7 +347,7 @@ impl Drain {
             };
             let held = self.settings.critical_last && app.critical;
             let state = if held { TaskState::Held } else { TaskState::Launching { at: first } };
-            Task { pod: *pod, first, retries: 0, bypass, state }
+            Task { pod: *pod, first, retries: 0, bypass, state, gone: false, ticks: Ticks::default() }
         };
         let tasks = pods.iter().map(&mut task).collect();
         let alert = self.settings.alert.map_or(Time::NEVER, |alert| now + alert);
@@ -332,11 +355,25 @@ impl Drain {
     }
 }
 
+/// Notes which pods are no longer among those of the node. Tasks mostly stand in their order.
+fn miss(tasks: &mut [Task], pods: &[PodId]) {
+    let mut next = 0;
+    for task in tasks.iter_mut().filter(|task| !task.gone) {
+        match (next..pods.len()).chain(0..next).find(|place| pods[*place] == task.pod) {
+            Some(place) => next = place + 1,
+            None => task.gone = true,
+        }
+    }
+}
+
 /// Asks the pods that waited for others, once those are gone; where one of those failed, nothing more is asked.
 fn release(tasks: &mut [Task], settings: &DrainSettings, turn: &mut Turn<'_, '_>) {
     let held = |task: &Task| matches!(task.state, TaskState::Held);
     let others = tasks.iter().filter(|task| !held(task));
-    if !tasks.iter().any(held) || others.clone().any(|task| !matches!(task.state, TaskState::Over(_))) {
+    if !settings.critical_last
+        || !tasks.iter().any(held)
+        || others.clone().any(|task| !matches!(task.state, TaskState::Over(_)))
+    {
         return;
     }
     let failed = others.clone().any(|task| matches!(task.state, TaskState::Over(Some(_))));

@@ -5,6 +5,7 @@ use super::settings::DrainSettings;
 use crate::base::{Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::turn::Turn;
+use crate::strategy::wait::Held;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{Reported, Sight};
@@ -21,6 +22,18 @@ pub(super) struct Task {
     /// When it is deleted past the budget that keeps it.
     pub(super) bypass: Time,
     pub(super) state: TaskState,
+    /// Its pod is on the node no longer.
+    pub(super) gone: bool,
+    pub(super) ticks: Ticks,
+}
+
+/// Ticks of the poll that a task waits by. A drain is woken for each of its pods, and the others have nothing to work out.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Ticks {
+    /// The first since the task last looked.
+    next: Time,
+    /// The one that finds the deadline passed.
+    last: Time,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -54,7 +67,29 @@ impl Task {
         settings.attempts.map_or(tick, |attempts| attempts.open_from(self.first, tick))
     }
 
+    /// Whether this call has anything for it.
+    #[inline]
+    pub(super) fn is_due(&self, turn: &Turn<'_, '_>) -> bool {
+        match self.state {
+            TaskState::Held | TaskState::Over(_) => false,
+            TaskState::Launching { at } => at <= turn.now(),
+            TaskState::Asking { order, .. } => turn.answers_any(order, order),
+            TaskState::Refused { .. } => self.ticks.next.min(self.bypass) <= turn.now(),
+            TaskState::Leaving { .. } => self.ticks.next <= turn.now(),
+        }
+    }
+
     pub(super) fn step(&mut self, node: NodeId, settings: &DrainSettings, deadline: Time, turn: &mut Turn<'_, '_>) {
+        self.go_on(node, settings, deadline, turn);
+        let poll = match self.state {
+            TaskState::Refused { .. } => self.retries(settings),
+            TaskState::Leaving { since } => gone_poll(since, settings),
+            TaskState::Held | TaskState::Launching { .. } | TaskState::Asking { .. } | TaskState::Over(_) => return,
+        };
+        self.ticks = Ticks { next: poll.from(turn.now()), last: poll.from(deadline) };
+    }
+
+    fn go_on(&mut self, node: NodeId, settings: &DrainSettings, deadline: Time, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         if let TaskState::Asking { order, asked, known } = self.state
             && let Some(result) = turn.answer(order)
@@ -85,7 +120,7 @@ impl Task {
             }
             TaskState::Leaving { since } if gone_poll(since, settings).ticks_at(now) && self.is_open(settings, now) => {
                 let skipped = self.skipped_from(node, settings, turn.seen) <= now;
-                self.state = match left(self.pod, node, turn.seen) {
+                self.state = match self.left(turn.seen) {
                     Some(state) => state,
                     None if skipped => TaskState::Over(None),
                     None if now >= deadline => TaskState::Over(Some(DrainError::Terminating(self.pod))),
@@ -126,45 +161,56 @@ impl Task {
         }
     }
 
-    pub(super) fn arm(&self, node: NodeId, settings: &DrainSettings, deadline: Time, turn: &mut Turn<'_, '_>) {
-        let now = turn.now();
-        match self.state {
-            TaskState::Held => {}
-            TaskState::Launching { at } => turn.until(at),
-            TaskState::Asking { .. } => {}
-            TaskState::Over(Some(DrainError::Evict(pod, ApiError::SeveralBudgets))) => {
-                turn.blocked(NotYet::SeveralBudgets { pod });
-            }
-            TaskState::Over(_) => {}
-            TaskState::Refused { known, .. } => {
-                let poll = self.retries(settings);
-                turn.blocked(NotYet::BudgetSpent { pod: self.pod });
-                turn.until(self.bypass);
-                let next = may_differ(turn.seen, known).then(|| self.next_open(settings, poll.after(now)));
-                wait_by((poll, Sight::Anything), deadline, next, turn);
-            }
-            TaskState::Leaving { since } => {
-                turn.blocked(NotYet::Terminating { pod: self.pod });
-                let poll = gone_poll(since, settings);
-                let next = left(self.pod, node, turn.seen).map(|_| self.next_open(settings, poll.after(now)));
-                wait_by((poll, Sight::End(self.pod)), deadline, next, turn);
-                if let Some(skip) = settings.skip_wait {
-                    turn.until(poll.from(self.skipped_from(node, settings, turn.seen)).max(poll.after(now)));
-                    if skip.unreachable {
-                        turn.poll(poll, Sight::Machines);
-                    }
-                }
-            }
+    /// How it ends if it looks at its leaving pod now, if it does.
+    fn left(&self, seen: &Reported<'_>) -> Option<TaskState> {
+        match seen.api {
+            Err(error) => Some(TaskState::Over(Some(DrainError::Poll(self.pod, error)))),
+            Ok(()) => self.gone.then_some(TaskState::Over(None)),
         }
     }
-}
 
-/// Waits for a poll's next tick after a change. A change that this call, between two ticks, has already seen is not
-/// told again: then the `next` tick itself is awaited. So is the tick that finds the deadline passed.
-fn wait_by((poll, sight): (Poll, Sight), deadline: Time, next: Option<Time>, turn: &mut Turn<'_, '_>) {
-    turn.poll(poll, sight);
-    turn.until(if deadline > turn.now() { poll.from(deadline) } else { poll.after(turn.now()) });
-    turn.until(next.unwrap_or(Time::NEVER));
+    /// Says what it waits for: its poll's next tick after a change. A change that this call, between two ticks, has already
+    /// seen is not told again: then the next tick itself is awaited. So is the tick that finds the deadline passed.
+    #[inline]
+    pub(super) fn arm(
+        &self,
+        node: NodeId,
+        settings: &DrainSettings,
+        deadline: Time,
+        seen: &Reported<'_>,
+        held: &mut Held,
+    ) {
+        let (poll, has_changed) = match self.state {
+            TaskState::Launching { at } => return held.until(at),
+            TaskState::Over(Some(DrainError::Evict(pod, ApiError::SeveralBudgets))) => {
+                return held.blocked(NotYet::SeveralBudgets { pod });
+            }
+            TaskState::Held | TaskState::Asking { .. } | TaskState::Over(_) => return,
+            TaskState::Refused { known, .. } => {
+                held.blocked(NotYet::BudgetSpent { pod: self.pod });
+                held.until(self.bypass);
+                held.poll(self.retries(settings), Sight::Anything);
+                (self.retries(settings), may_differ(seen, known))
+            }
+            TaskState::Leaving { since } => {
+                let poll = gone_poll(since, settings);
+                held.blocked(NotYet::Terminating { pod: self.pod });
+                held.poll(poll, Sight::End(self.pod));
+                if let Some(skip) = settings.skip_wait {
+                    held.until(poll.from(self.skipped_from(node, settings, seen)).max(poll.after(seen.now)));
+                    if skip.unreachable {
+                        held.poll(poll, Sight::Machines);
+                    }
+                }
+                (poll, self.left(seen).is_some())
+            }
+        };
+        let next = || if self.ticks.next > seen.now { self.ticks.next } else { poll.after(seen.now) };
+        held.until(if deadline > seen.now { self.ticks.last } else { next() });
+        if has_changed {
+            held.until(self.next_open(settings, next()));
+        }
+    }
 }
 
 pub(super) fn ask(pod: PodId, past_budgets: bool, settings: &DrainSettings, turn: &mut Turn<'_, '_>) -> TaskState {
@@ -183,13 +229,4 @@ fn gone_poll(since: Time, settings: &DrainSettings) -> Poll {
 /// Whether an eviction that was refused at revision `known` may be answered otherwise now.
 fn may_differ(seen: &Reported<'_>, known: Revision) -> bool {
     seen.api.is_err() || seen.store().revision() != known
-}
-
-/// How a task ends that looks at its leaving pod now, if it does.
-fn left(pod: PodId, node: NodeId, seen: &Reported<'_>) -> Option<TaskState> {
-    match seen.api {
-        Err(error) => Some(TaskState::Over(Some(DrainError::Poll(pod, error)))),
-        // The node's list is at hand for all tasks of a drain; their pods lie all over the store.
-        Ok(()) => (!seen.pods_on(node).contains(&pod)).then_some(TaskState::Over(None)),
-    }
 }

@@ -278,8 +278,9 @@ impl Group {
 
     /// Says what it waits for, and why.
     pub(super) fn arm(&mut self, turn: &mut Turn<'_, '_>) {
-        turn.wait.parts.reserve(self.running.len());
-        turn.orders.blocked.reserve(self.running.len() + 1);
+        if self.running.len() > 1 {
+            turn.wait.parts.reserve(self.running.len());
+        }
         for member in &self.running {
             member.arm(turn);
         }

@@ -86,5 +86,5 @@ fn successor(old: NodeId, first: usize, seen: &Reported<'_>) -> Option<NodeId> {
     let same = |machine: &crate::world::messages::reported::Instance| {
         machine.running && (machine.pool, machine.master, machine.slot) == (gone.pool, gone.master, gone.slot)
     };
-    (first..seen.machines()).rev().map(NodeId::from_index).find(|node| same(seen.instance(*node)))
+    seen.census.in_slot(gone.slot).take_while(|node| node.index() >= first).find(|node| same(seen.instance(*node)))
 }

@@ -93,7 +93,9 @@ impl Roll {
         if self.stage == Stage::Rolling
             && let Some(group) = self.groups.first_mut()
         {
-            turn.wait.polls.reserve(self.replacements.len() + 1);
+            if self.replacements.len() > 1 {
+                turn.wait.polls.reserve(self.replacements.len() + 1);
+            }
             group.arm(turn);
             for replacement in &self.replacements {
                 replacement.arm(turn);

@@ -154,7 +154,7 @@ impl Machine {
                     let machine = seen.instance(*node);
                     machine.running && place.is_taken_by(machine)
                 };
-                (from..seen.machines()).rev().map(NodeId::from_index).find(takes)
+                seen.census.in_slot(place.slot).take_while(|node| node.index() >= from).find(takes)
             }
         }
     }

@@ -82,7 +82,7 @@ pub(super) fn surplus(group: Group, seen: &Reported<'_>) -> usize {
 /// Terminated machines of a pool, or of the masters, whose successors are not launched yet.
 pub(super) fn promised<'a>(pool: Option<PoolId>, seen: &'a Reported<'_>) -> impl Iterator<Item = NodeId> + 'a {
     let later = move |node: NodeId, slot: u32| {
-        seen.instances().any(|(other, machine)| other > node && machine.pool == pool && machine.slot == slot)
+        seen.census.in_slot(slot).any(|other| other > node && seen.instance(other).pool == pool)
     };
     let gone =
         seen.instances().filter(move |(_, machine)| !machine.running && !machine.detached && machine.pool == pool);

@@ -9,6 +9,7 @@ use crate::world::messages::disturbance::{Flaw, MasterProcess, Signal};
 use crate::world::store::{Component, Revision};
 
 impl World {
+    #[inline(never)]
     pub(super) fn cloud_notice(&mut self, notice: CloudNotice) {
         match notice {
             CloudNotice::Launches(node, zone) => self.launches(node, zone),

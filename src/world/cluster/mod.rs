@@ -197,14 +197,16 @@ impl World {
             if self.out.requests.is_empty() {
                 return;
             }
-            let mut requests = std::mem::take(&mut self.out.requests);
-            for request in requests.drain(..) {
-                self.api.submit(request, &mut ctx!(self));
-            }
-            if self.out.requests.is_empty() {
-                // Its room is used again.
-                self.out.requests = requests;
-            }
+            self.submit_requests();
+        }
+    }
+
+    #[inline(never)]
+    fn submit_requests(&mut self) {
+        // The API writes nothing of its own, so none comes meanwhile.
+        self.out.requests.reverse();
+        while let Some(request) = self.out.requests.pop() {
+            self.api.submit(request, &mut ctx!(self));
         }
     }
 

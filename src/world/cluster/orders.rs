@@ -71,6 +71,7 @@ impl World {
             fleet: Some(self.cloud.fleet()),
             store: &self.store,
             instances: self.cloud.instances(),
+            census: self.cloud.census(),
             static_pods,
             refused: self.cloud.refused(),
             grown: self.cloud.grown_by(),

@@ -18,6 +18,7 @@ use crate::world::tables::serving::Serving;
 use crate::world::tables::watch::ClientKind;
 
 impl World {
+    #[inline(never)]
     pub(super) fn notice(&mut self, notice: Notice) {
         match notice {
             Notice::Kubelet(notice) => self.kubelet_notice(notice),
@@ -45,6 +46,7 @@ impl World {
         }
     }
 
+    #[inline(never)]
     fn kubelet_notice(&mut self, notice: KubeletNotice) {
         match notice {
             KubeletNotice::SandboxReady(pod) => self.traffic.sandbox(pod, true, &mut ctx!(self)),
@@ -74,6 +76,7 @@ impl World {
     }
 
     /// A member serves, or no longer: the servers that go by it hear.
+    #[inline(never)]
     fn member_changed(&mut self, master: MasterId) {
         if self.spec.control_plane.api_server.etcd_of_all {
             return self.masters.ids().for_each(|server| self.tell_of_etcd(server));
@@ -141,12 +144,14 @@ impl World {
         self.traffic.sandbox(pod, false, &mut ctx!(self));
     }
 
+    #[inline(never)]
     fn container_exited(&mut self, pod: PodId) {
         self.router_stops(pod);
         self.kubelets.container_exited(pod, &mut ctx!(self));
         self.proxy_pod(pod, false);
     }
 
+    #[inline(never)]
     fn serves(&mut self, pod: PodId, serving: Serving) {
         self.serving.set(pod, serving);
         self.kubelets.serving_changed(pod, &mut ctx!(self));
@@ -206,6 +211,7 @@ impl World {
         self.changes.all();
     }
 
+    #[inline(never)]
     fn client_served(&mut self, client: ClientId, served: bool) {
         self.watches.cursor_mut(client).connected = served;
         match self.client_kinds[client] {
@@ -221,6 +227,7 @@ impl World {
         }
     }
 
+    #[inline(never)]
     fn leads(&mut self, component: Component, master: MasterId, leads: bool) {
         let client = self.masters[master].elected[component as usize];
         self.api.leads(component, client, leads);

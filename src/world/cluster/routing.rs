@@ -9,6 +9,7 @@ use crate::world::store::Revision;
 use crate::world::tables::watch::ClientKind;
 
 impl World {
+    #[inline(never)]
     pub(super) fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision) {
         let from = if self.store.touched(from, to).is_some() { from } else { Revision(0) };
         self.rules.set(node, to);

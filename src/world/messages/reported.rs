@@ -9,6 +9,7 @@ use crate::world::messages::membership::Membership;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ControlPlaneSpec, Keeper, Spec};
 use crate::world::store::{ApiError, NodeObject, PodObject, Store};
+use crate::world::tables::census::Census;
 use crate::world::traffic::{Served, Traffic};
 
 /// A machine as the cloud's API shows it.
@@ -181,6 +182,7 @@ pub struct Reported<'a> {
     pub fleet: Option<u64>,
     pub(crate) store: &'a Store,
     pub(crate) instances: &'a crate::base::IdVec<NodeId, Instance>,
+    pub(crate) census: &'a Census,
     /// For each master: its static pods, in the order of [`MasterProcess`].
     pub(crate) static_pods: &'a [[StaticPod; 4]],
     pub(crate) refused: &'a [RefusedLaunch],

@@ -3,6 +3,7 @@
 use super::change::{ApiError, Change, Delivery};
 use super::objects::*;
 use super::{Revision, Store, Touched};
+use crate::base::room::push_short;
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, NodeId, PodId, SetId, VolumeId};
 
@@ -114,7 +115,7 @@ impl Store {
             return Err(ApiError::Conflict);
         }
         self.change_pod(pod, |pod| pod.node = Some(node));
-        self.on_node[node].push(pod);
+        push_short(&mut self.on_node[node], pod);
         self.make_local(pod, node, now);
         if let Some(volume) = self.volume_of(pod) {
             let zone = self.zones[node];

@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 
 use super::{Revision, Touched};
-use crate::base::Pages;
+use crate::base::IdVec;
+use crate::base::room::push_within;
 use crate::world::ids::{NodeId, PodId};
 
 /// Log entries kept. Not more than old versions are kept of each kind: whoever can still resume can read all it missed.
@@ -20,7 +21,7 @@ pub(super) struct Log {
     /// The revision of the last compaction: whoever was before it lists anew.
     compacted: Revision,
     /// The newest entry about each node and the pods bound to it: a kubelet follows nothing else.
-    of_node: Pages<NodeId, Link>,
+    of_node: IdVec<NodeId, Link>,
     /// Endpoints alone: kube-proxies follow nothing else.
     endpoints: VecDeque<(Revision, PodId)>,
 }
@@ -62,7 +63,7 @@ impl Log {
             if self.endpoints.len() == WINDOW {
                 self.endpoints.pop_front();
             }
-            self.endpoints.push_back((revision, pod));
+            push_within(&mut self.endpoints, WINDOW, (revision, pod));
         }
         if self.entries.len() == WINDOW
             && let Some(entry) = self.entries.pop_front()
@@ -73,7 +74,7 @@ impl Log {
         let place = self.dropped + self.entries.len() as u32;
         let newest = Link { place, revision };
         let older = node.map_or(Link::NONE, |node| std::mem::replace(&mut self.of_node[node], newest));
-        self.entries.push_back(Entry { revision, touched, older });
+        push_within(&mut self.entries, WINDOW, Entry { revision, touched, older });
     }
 
     /// Nobody can resume any more: all entries up to this revision leave.
@@ -121,18 +122,18 @@ impl Log {
     }
 }
 
-/// The items from the first new one on. It is sought from the end, where watchers mostly stand.
+/// The items from the first new one on. It is sought from the end, where watchers mostly stand, in steps that
+/// double and then halve.
 #[inline]
 fn newest<T>(items: &VecDeque<T>, is_new: impl Fn(&T) -> bool) -> std::collections::vec_deque::Iter<'_, T> {
-    /// Who is further behind is found by halving.
-    const NEAR: usize = 32;
-    let mut start = items.len();
-    while start > 0 && is_new(&items[start - 1]) {
-        start -= 1;
-        if items.len() - start == NEAR {
-            start = items.partition_point(|item| !is_new(item));
-            break;
-        }
+    let (mut start, mut step) = (items.len(), 1);
+    let goes_back = |start: usize, step: usize| start >= step && is_new(&items[start - step]);
+    while goes_back(start, step) {
+        (start, step) = (start - step, items.len() - start + step);
+    }
+    while step > 1 {
+        step /= 2;
+        start -= if goes_back(start, step) { step } else { 0 };
     }
     items.range(start..)
 }

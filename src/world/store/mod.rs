@@ -18,6 +18,8 @@ pub use history::{Revision, Versions};
 pub use objects::*;
 pub use pods::Pods;
 
+use std::sync::Arc;
+
 use crate::base::{Id, IdVec, Name};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId, SetId, VolumeId, ZoneId};
@@ -53,7 +55,7 @@ struct AppFacts {
     /// Its first volume; the others follow it.
     volumes: Option<VolumeId>,
     /// Budgets that select its pods.
-    budgets: Vec<BudgetId>,
+    budgets: Arc<[BudgetId]>,
     /// Pods ever created.
     created: u32,
 }

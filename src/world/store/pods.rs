@@ -8,13 +8,14 @@ use std::collections::VecDeque;
 
 use super::history::{NO_OLDER, Revision, WINDOW};
 use super::objects::{Endpoint, Phase, PodObject};
-use crate::base::{IdVec, Name, Pages, Pool, Span, Time};
+use crate::base::room::push_within;
+use crate::base::{IdSet, IdVec, Name, Pool, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
 
 /// All pods.
 #[derive(Clone, Debug, Default)]
 pub struct Pods {
-    kin: Pages<PodId, Kin>,
+    kin: IdVec<PodId, Kin>,
     slots: Pool<Slot>,
     /// Older states, oldest first.
     old: VecDeque<Old>,
@@ -25,6 +26,8 @@ pub struct Pods {
     apps: IdVec<AppId, App>,
     /// Deletions that were asked for, until their pods' states are given up.
     leaving: Pool<Leaving>,
+    /// Those that run and are Ready, and that nobody has asked to go.
+    steady: IdSet<PodId>,
 }
 
 /// What an app's pods have in common.
@@ -166,6 +169,7 @@ impl Pods {
         slot.ready_since = object.ready_since;
         (slot.phase, slot.ready) = (object.phase, object.ready);
         slot.end = End::of(leaving.is_some(), object.gone);
+        self.steady.set(pod, (slot.phase, slot.ready, slot.end) == (Phase::Running, true, End::Open));
         if object.gone
             && let Some(old) = self.old.get_mut(slot.older.wrapping_sub(self.dropped) as usize)
         {
@@ -192,7 +196,7 @@ impl Pods {
             let position = self.dropped + self.old.len() as u32;
             let leaving = self.leaving(place);
             let slot = &mut self.slots[place];
-            self.old.push_back(Old { pod, went: slot.end.gone(), slot: *slot, leaving });
+            push_within(&mut self.old, WINDOW, Old { pod, went: slot.end.gone(), slot: *slot, leaving });
             (slot.since, slot.older) = (short(at), position);
         }
         Some(place)
@@ -245,13 +249,10 @@ impl Pods {
         };
         Some(self.object(pod, slot, leaving))
     }
-    /// Whether a pod has been running and Ready since `cursor`, and nothing was written of it.
+    /// Whether a pod runs and is Ready, and nobody has asked it to go.
     #[inline]
-    pub(crate) fn is_steady(&self, pod: PodId, cursor: Revision) -> bool {
-        self.place(pod).is_some_and(|place| {
-            let slot = &self.slots[place];
-            slot.since <= short(cursor) && (slot.phase, slot.ready, slot.end) == (Phase::Running, true, End::Open)
-        })
+    pub(crate) fn is_steady(&self, pod: PodId) -> bool {
+        self.steady.contains(pod)
     }
     /// What the EndpointSlices say of a pod.
     pub fn endpoint(&self, pod: PodId) -> Endpoint {

@@ -1,5 +1,6 @@
 //! What components share as it is now, without a message: who is linked, what an address answers, who has heard what.
 
+pub(crate) mod census;
 pub mod network;
 pub mod pulse;
 pub mod rules;

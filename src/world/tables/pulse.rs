@@ -1,6 +1,6 @@
 //! Heartbeats without events: when each node's lease was last renewed follows from phase and period.
 
-use crate::base::{IdVec, Span, Time};
+use crate::base::{IdSet, IdVec, Span, Time};
 use crate::world::ids::NodeId;
 
 /// How often a kubelet renews its node's lease: a quarter of `nodeLeaseDurationSeconds` (40 s).
@@ -22,6 +22,7 @@ pub struct Pulse {
 #[derive(Clone, Debug, Default)]
 pub struct Pulses {
     nodes: IdVec<NodeId, Pulse>,
+    beating: IdSet<NodeId>,
 }
 
 impl Pulses {
@@ -35,6 +36,7 @@ impl Pulses {
         let pulse = &mut self.nodes[node];
         if pulse.beating != beating {
             *pulse = Pulse { phase: pulse.phase, beating, mark: if beating { now } else { last } };
+            self.beating.set(node, beating);
         }
     }
     /// A renewal that is a write of its own was stored.
@@ -44,6 +46,10 @@ impl Pulses {
     /// Whether renewals go on.
     pub fn is_beating(&self, node: NodeId) -> bool {
         self.nodes[node].beating
+    }
+    /// The nodes whose renewals go on.
+    pub(crate) fn beating(&self) -> &IdSet<NodeId> {
+        &self.beating
     }
     /// The next renewal that is due at `now` or later, whether renewals go on or fail.
     pub fn next(&self, node: NodeId, now: Time) -> Time {

@@ -1,6 +1,6 @@
 //! What each pod's address answers: part of the third clock of truth.
 
-use crate::base::Pages;
+use crate::base::IdVec;
 use crate::world::ids::PodId;
 
 /// What a pod's address answers to a new connection, and whether open ones live.
@@ -21,7 +21,7 @@ pub enum Serving {
 /// The table of all pods.
 #[derive(Clone, Debug, Default)]
 pub struct ServingTable {
-    pods: Pages<PodId, Serving>,
+    pods: IdVec<PodId, Serving>,
 }
 
 impl ServingTable {

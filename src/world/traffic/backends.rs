@@ -1,6 +1,7 @@
 //! What stands where and who answers: this part's own copy, changed only between two settlings.
 
-use crate::base::{Id, IdVec, Name, Pages};
+use crate::base::room::push_short;
+use crate::base::{Id, IdSet, IdVec, Name};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::{FlawSpec, Place};
@@ -10,9 +11,12 @@ use crate::world::tables::serving::Serving;
 /// All pods' processes and all machines.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backends {
-    pub(super) pods: Pages<PodId, Process>,
+    pub(super) pods: IdVec<PodId, Process>,
     sorts: IdVec<SetId, Sort>,
-    machines: Pages<NodeId, Machine>,
+    machines: IdVec<NodeId, Machine>,
+    of_pool: IdVec<PoolId, IdSet<NodeId>>,
+    /// Those of them that have power and a link.
+    linked: IdSet<NodeId>,
     /// Pods that are open, by app, in order of opening.
     /// Kept only of apps whose pods are clients.
     open: IdVec<AppId, Option<Vec<PodId>>>,
@@ -181,11 +185,15 @@ impl Backends {
             let node = NodeId::from_index(self.machines.len());
             let machine = Machine { name: Name::default(), pool: None, host: ctx.net.host(node), pods: Vec::new() };
             self.machines.push(machine);
+            self.set_host(node, ctx.net.host(node));
         }
     }
     pub(super) fn name_machine(&mut self, node: NodeId, name: Name, pool: Option<PoolId>) {
         let machine = &mut self.machines[node];
         (machine.name, machine.pool) = (name, pool);
+        if let Some(pool) = pool {
+            self.of_pool.entry(pool, IdSet::default()).set(node, true);
+        }
     }
     pub(super) fn machine_name(&self, node: NodeId) -> Name {
         self.machines[node].name
@@ -209,7 +217,7 @@ impl Backends {
         if let Some(node) = node
             && !self.machines[node].pods.contains(&pod)
         {
-            self.machines[node].pods.push(pod);
+            push_short(&mut self.machines[node].pods, pod);
         }
     }
     fn learn_set(&mut self, set: SetId, ctx: &Ctx<'_>) {
@@ -254,10 +262,11 @@ impl Backends {
     }
     pub(super) fn set_host(&mut self, node: NodeId, host: Host) {
         self.machines[node].host = host;
+        self.linked.set(node, host.powered && host.linked);
     }
     /// The machines of a pool that are on.
     pub(super) fn running(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
-        self.machines.ids().filter(move |node| self.runs_in(*node, pool))
+        self.of_pool.get(pool).into_iter().flat_map(IdSet::iter).filter(move |node| self.runs_in(*node, pool))
     }
     /// Whether a machine is of a pool.
     pub(super) fn is_of(&self, node: NodeId, pool: PoolId) -> bool {
@@ -269,12 +278,11 @@ impl Backends {
         machine.pool == Some(pool) && machine.host.powered
     }
     fn linked(&self, node: NodeId) -> bool {
-        let host = self.machines[node].host;
-        host.powered && host.linked
+        self.linked.contains(node)
     }
     /// What a connection from or through `via` (or straight from outside) to a pod meets. On one machine, packets
     /// need no link.
-    #[inline]
+    #[inline(always)]
     pub(super) fn answer(&self, via: Option<NodeId>, pod: PodId) -> Answer {
         let Some(process) = self.pods.get(pod) else { return Answer::Silent };
         let Some(node) = process.node() else { return Answer::Silent };

@@ -4,6 +4,7 @@ use super::backends::Backends;
 use super::crowd::{Shares, Stays};
 use super::groups::{Group, Manner};
 use super::settle::Past;
+use crate::base::Time;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::Place;
@@ -12,9 +13,17 @@ impl Group {
     /// Whether a change of this pod matters to it.
     pub(super) fn sees(&self, pod: PodId) -> bool {
         let stays = self.stays_of(pod);
-        if self.past.iter().any(|past| self.went_to(past, pod, &stays)) {
-            return true;
-        }
+        self.past.iter().any(|past| self.went_to(past, pod, &stays)) || self.leads_to(pod)
+    }
+    /// Whether all that its clients meet follows from the pods that their own nodes' rules name, and no request changes that.
+    /// While those stay as they are, a new look at the cluster finds what the last one found.
+    pub(super) fn is_at_rest(&self, ctx: &Ctx<'_>) -> bool {
+        let is_plain = self.tier.is_none() && self.manner == Manner::Counts && self.crowds.is_empty();
+        let on_nodes = matches!(ctx.spec.groups[self.id].place, Place::Pool(_));
+        is_plain && on_nodes && self.tally.is_at_rest() && self.settled > Time::ZERO && !self.has_moved
+    }
+    /// Whether a request that is sent now can come to this pod.
+    pub(super) fn leads_to(&self, pod: PodId) -> bool {
         if !self.crowds.is_empty() {
             return self.part_now(pod) > 0.0;
         }

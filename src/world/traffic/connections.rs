@@ -93,16 +93,15 @@ impl Pool {
         }
     }
     /// The share of requests that connections of each kind carry.
-    pub(super) fn parts(&self) -> Vec<(&Open, f64)> {
-        match &self.busy {
-            Some(busy) => self.carried(busy).collect(),
-            None => self.open.iter().map(|open| (open, open.count as f64 / self.size as f64)).collect(),
-        }
+    pub(super) fn parts(&self) -> impl Iterator<Item = (&Open, f64)> {
+        let in_slots = if self.busy.is_none() { &self.open[..] } else { &[] };
+        let in_slots = in_slots.iter().map(|open| (open, open.count as f64 / self.size as f64));
+        in_slots.chain(self.busy.iter().flat_map(|busy| self.carried(busy)))
     }
     /// Connections to a pod whose other end lives, with the share of requests that each of them carries.
-    pub(super) fn held(&self, pod: PodId) -> Vec<(u64, f64)> {
-        let parts = self.parts().into_iter().filter(|(open, _)| open.path.pod == pod && !open.orphan);
-        parts.map(|(open, part)| (open.count, part / open.count as f64)).collect()
+    pub(super) fn held(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
+        let parts = self.parts().filter(move |(open, _)| open.path.pod == pod && !open.orphan);
+        parts.map(|(open, part)| (open.count, part / open.count as f64))
     }
     /// Adds connections.
     pub(super) fn add(&mut self, path: Path, count: u64) {

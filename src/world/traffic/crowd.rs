@@ -175,6 +175,9 @@ impl Group {
         backends: &Backends,
         ctx: &Ctx<'_>,
     ) -> bool {
+        if self.crowds.is_empty() {
+            return false;
+        }
         let (Ok(place), app) = (self.place_of(Seat::Node(node)), self.app) else { return false };
         let Some(crowd) = self.crowds.get_mut(place) else { return false };
         let Some(view) = views.get(node, app).filter(|view| view.is_even()) else { return false };
@@ -251,7 +254,11 @@ impl Group {
     }
 
     /// When a pod was in its clients' crowds.
+    #[inline]
     pub(super) fn stays_of(&self, pod: PodId) -> Stays {
+        if self.crowds.is_empty() {
+            return Stays(Vec::new());
+        }
         Stays(self.crowds.iter().map(|crowd| crowd.stays_of(pod).collect()).collect())
     }
 

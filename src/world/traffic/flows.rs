@@ -16,6 +16,11 @@ impl Flow {
         Flow(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
     }
 
+    /// Its target and its pod.
+    fn way(self) -> u64 {
+        (self.0 >> 64) as u64
+    }
+
     /// That of so many clients together.
     fn times(self, count: u32) -> Share {
         let (target, pod) = (((self.0 >> 96) as u32).checked_sub(1).map(NodeId), PodId((self.0 >> 64) as u32));
@@ -25,7 +30,11 @@ impl Flow {
 
 /// The flows of all clients, in order.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Flows(Vec<(Flow, u32)>);
+pub(super) struct Flows {
+    counted: Vec<(Flow, u32)>,
+    /// What they come to, where that was asked since they last changed.
+    shares: Option<Arc<[Share]>>,
+}
 
 impl Flows {
     /// A client's flows are others than they were; both are in order. With every endpoint more or less all its shares
@@ -34,14 +43,15 @@ impl Flows {
         if old == new {
             return;
         }
+        self.shares = None;
         let counted = |same: &[Flow]| (same[0], same.len() as u32);
-        let is_alone = self.0.len() == old.len() && self.0.iter().all(|(_, count)| *count == 1);
+        let is_alone = self.counted.len() == old.len() && self.counted.iter().all(|(_, count)| *count == 1);
         if is_alone {
-            self.0.clear();
-            return self.0.extend(new.chunk_by(Flow::eq).map(counted));
+            self.counted.clear();
+            return self.counted.extend(new.chunk_by(Flow::eq).map(counted));
         }
-        let mut all = Vec::with_capacity(self.0.len() + new.len());
-        for &(flow, count) in &self.0 {
+        let mut all = Vec::with_capacity(self.counted.len() + new.len());
+        for &(flow, count) in &self.counted {
             while let Some(&first) = new.first().filter(|first| **first < flow) {
                 all.push((first, take(&mut new, first)));
             }
@@ -51,21 +61,26 @@ impl Flows {
             }
         }
         all.extend(new.chunk_by(Flow::eq).map(counted));
-        self.0 = all;
+        self.counted = all;
     }
 
     /// Where answered requests go, by target and pod; all parts together are 1.
-    pub(super) fn shares(&self) -> Arc<[Share]> {
-        let mut shares: Vec<Share> = Vec::with_capacity(self.0.len());
-        for share in self.0.iter().map(|(flow, count)| flow.times(*count)) {
-            match shares.last_mut().filter(|last| (last.target, last.pod) == (share.target, share.pod)) {
-                Some(last) => last.part += share.part,
-                None => shares.push(share),
-            }
-        }
-        let all: f64 = shares.iter().map(|share| share.part).sum();
-        shares.iter().map(|share| Share { part: share.part / all, ..*share }).collect()
+    pub(super) fn shares(&mut self) -> Arc<[Share]> {
+        self.shares.get_or_insert_with(|| shares(&self.counted)).clone()
     }
+}
+
+fn shares(counted: &[(Flow, u32)]) -> Arc<[Share]> {
+    let ways = || counted.chunk_by(|(one, _), (other, _)| one.way() == other.way());
+    let part = |way: &[(Flow, u32)]| way.iter().map(|(flow, count)| flow.times(*count).part).sum::<f64>();
+    let (count, all) = ways().fold((0, 0.0), |(count, all), way| (count + 1, all + part(way)));
+    let mut ways = ways();
+    // Of a known number they are written right where they stay.
+    let next = |_: usize| {
+        let way = ways.next().unwrap_or(counted);
+        Share { part: part(way) / all, ..way[0].0.times(1) }
+    };
+    (0..count).map(next).collect()
 }
 
 /// Takes this flow off the front, as often as it stands there; how often that is.
@@ -87,9 +102,10 @@ mod tests {
         flows.replace(&[], &even);
         flows.replace(&[], &even);
         flows.replace(&even, &moved);
-        let parts = |flows: &Flows| flows.shares().iter().map(|share| (share.pod.0, share.part)).collect::<Vec<_>>();
-        assert_eq!(parts(&flows), [(0, 0.25), (1, 0.25), (2, 0.5)]);
+        let parts =
+            |flows: &mut Flows| flows.shares().iter().map(|share| (share.pod.0, share.part)).collect::<Vec<_>>();
+        assert_eq!(parts(&mut flows), [(0, 0.25), (1, 0.25), (2, 0.5)]);
         flows.replace(&even, &[]);
-        assert_eq!(parts(&flows), [(0, 0.5), (2, 0.5)]);
+        assert_eq!(parts(&mut flows), [(0, 0.5), (2, 0.5)]);
     }
 }

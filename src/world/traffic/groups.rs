@@ -57,6 +57,8 @@ pub(super) struct Group {
     pub(super) beyond: Arc<[(Peril, f64)]>,
     /// What all clients meet, added up.
     pub(super) tally: Tally,
+    /// A part of that has changed since it last looked at the cluster.
+    pub(super) has_moved: bool,
     /// The clients have what stood before the run.
     stood: bool,
     /// What pools without a limit follow: for which rate and number of clients, with processors at rest or at
@@ -199,6 +201,7 @@ impl Group {
             crowds: Vec::new(),
             beyond: Arc::new([]),
             tally: Tally::default(),
+            has_moved: false,
             stood: false,
             need: None,
             sent: (0, 0.0),
@@ -252,10 +255,12 @@ impl Group {
             if !client.seat.minds(at) {
                 continue;
             }
-            client.picks = match client.seat {
-                Seat::Node(node) | Seat::Pod(_, node) => Picks::from_node(node, app, views, backends),
-                Seat::Outside => Picks::from_outside(app, ctx.spec.groups[self.id].timeout, views, backends, ctx),
-            };
+            match client.seat {
+                Seat::Node(node) | Seat::Pod(_, node) => client.picks.follow_node(node, app, views, backends),
+                Seat::Outside => {
+                    client.picks = Picks::from_outside(app, ctx.spec.groups[self.id].timeout, views, backends, ctx)
+                }
+            }
             if !client.holes.is_empty() || !client.picks.bad.is_empty() {
                 client.holes = client.picks.holes();
             }
@@ -282,6 +287,7 @@ impl Group {
         self.set_outage(ledger, ctx.now);
         self.start_calls(ctx);
         self.gather(views, backends, ctx);
+        self.has_moved = false;
     }
     /// Pools without a limit follow the rate of each client and the time of a request; whether the need is another now.
     fn learn_need(&mut self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
@@ -342,6 +348,7 @@ impl Group {
         if part.refills && !client.part.refills {
             client.mark = self.sent;
         }
+        self.has_moved = true;
         client.part = part;
         client.counted = client.stale.version();
     }
@@ -362,6 +369,9 @@ impl Group {
         let mut seats = self.seats(backends, views, ctx);
         seats.sort_unstable();
         let here = self.clients.iter().map(|client| client.seat);
+        if here.clone().eq(seats.iter().copied()) {
+            return;
+        }
         let gone: Vec<Seat> = here.filter(|seat| seats.binary_search(seat).is_err()).collect();
         for seat in gone {
             self.dismiss(seat, backends, ledger, ctx);

@@ -45,6 +45,8 @@ pub use beyond::Served;
 pub use faults::TrafficDisturbance;
 pub use ledger::{Latency, Ledger};
 
+use std::sync::Arc;
+
 use backends::{Backends, Life};
 use calls::Desks;
 use groups::Group;
@@ -168,9 +170,9 @@ pub struct Traffic {
     groups: IdVec<GroupId, Group>,
     ledgers: IdVec<GroupId, Ledger>,
     /// The groups that ask an app.
-    asking: IdVec<AppId, Vec<GroupId>>,
+    asking: Arc<IdVec<AppId, Vec<GroupId>>>,
     /// The groups whose clients are an app's pods.
-    seated: IdVec<AppId, Vec<GroupId>>,
+    seated: Arc<IdVec<AppId, Vec<GroupId>>>,
     desks: Desks,
     /// Apps whose processes do not listen when they start now.
     deaf: Vec<AppId>,
@@ -210,8 +212,8 @@ impl Traffic {
         let mut traffic = Traffic {
             backends,
             views: Views::default(),
-            asking: spec.apps.ids().map(|app| of(app, &asking)).collect(),
-            seated: spec.apps.ids().map(|app| of(app, &seated)).collect(),
+            asking: Arc::new(spec.apps.ids().map(|app| of(app, &asking)).collect()),
+            seated: Arc::new(spec.apps.ids().map(|app| of(app, &seated)).collect()),
             groups: ids.iter().map(|id| Group::new(*id, ctx)).collect(),
             ledgers: ids.iter().map(|_| Ledger::default()).collect(),
             desks: Desks::new(),
@@ -321,6 +323,9 @@ impl Traffic {
     /// A node's rules have moved from one revision of the slices to another.
     pub fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
         let apps = self.views.touched(node, from, to, ctx);
+        if apps.is_empty() {
+            return;
+        }
         let groups = self.views.looking(node, &apps);
         // A node's first rules bring a client, and with it another share for each of the others.
         self.settle_at((from != Revision(0)).then_some(node), &groups, ctx);
@@ -331,7 +336,9 @@ impl Traffic {
         let (views, backends) = (&self.views, &self.backends);
         let mut others = groups;
         others.retain(|id| {
-            from == Revision(0) || !self.groups[*id].follows_rules((node, from, to), views, backends, ctx)
+            let group = &mut self.groups[*id];
+            let rests = group.is_at_rest(ctx) && views.has_same_picks(node, group.app);
+            from == Revision(0) || !rests && !group.follows_rules((node, from, to), views, backends, ctx)
         });
         self.refresh_at(Some(node), &others, ctx);
     }

@@ -43,13 +43,20 @@ impl Picks {
     /// A client on a node, whose rules choose.
     pub(super) fn from_node(node: NodeId, app: AppId, views: &Views, backends: &Backends) -> Picks {
         let mut picks = Picks::default();
-        if backends.nameless {
-            picks.bad.push(((None, Loss::Dns), 1.0));
-            return picks;
-        }
-        picks.add_node(node, app, ExternalPolicy::Cluster, 1.0, views, backends);
-        picks.merge();
+        picks.follow_node(node, app, views, backends);
         picks
+    }
+    /// The same in the room of these.
+    pub(super) fn follow_node(&mut self, node: NodeId, app: AppId, views: &Views, backends: &Backends) {
+        self.good.clear();
+        self.bad.clear();
+        if backends.nameless {
+            return self.bad.push(((None, Loss::Dns), 1.0));
+        }
+        self.add_node(node, app, ExternalPolicy::Cluster, 1.0, views, backends);
+        if self.bad.len() > 1 {
+            self.merge();
+        }
     }
     /// Clients outside, through the app's load balancer, who wait so long for an answer.
     pub(super) fn from_outside(app: AppId, patience: Span, views: &Views, backends: &Backends, ctx: &Ctx<'_>) -> Picks {

@@ -22,17 +22,13 @@ impl Traffic {
     /// A pod's process and address take a new state; first it does to its connections what it does.
     pub(super) fn turn_pod(&mut self, pod: PodId, life: Life, serving: Serving, blow: Option<Blow>, ctx: &mut Ctx<'_>) {
         let before = self.backends.pods[pod];
-        let groups = self.concerned(pod, before.serving == Serving::Open || serving == Serving::Open);
-        self.settle(&groups, ctx);
-        if let Some(blow) = blow {
-            for id in groups.iter().copied() {
-                if self.groups[id].asks(self.backends.app(pod)) {
-                    self.groups[id].strike(pod, blow, &self.backends, &mut self.ledgers[id], ctx);
-                }
-            }
-            if blow == Blow::Cut {
-                self.desks.remove(&pod);
-            }
+        let mut groups = self.concerned(pod, before.serving == Serving::Open || serving == Serving::Open);
+        if !groups.is_empty() {
+            self.settle(&groups, ctx);
+            groups.retain(|id| self.suffers(*id, pod, blow, ctx));
+        }
+        if blow == Some(Blow::Cut) {
+            self.desks.remove(&pod);
         }
         self.backends.pods[pod].life = life;
         if life == Life::None && before.life != Life::None {
@@ -45,19 +41,35 @@ impl Traffic {
         if serving == Serving::Silent && before.life != Life::None {
             self.orphan(pod);
         }
-        let others: Vec<GroupId> =
-            groups.into_iter().filter(|id| !self.groups[*id].follows_pod(pod, &self.backends)).collect();
-        self.refresh(&others, ctx);
+        for id in groups {
+            if !self.groups[id].follows_pod(pod, &self.backends) {
+                self.refresh(&[id], ctx);
+            }
+        }
+    }
+
+    /// A group suffers what a pod does to its connections; whether it has to look at the cluster anew afterwards.
+    fn suffers(&mut self, id: GroupId, pod: PodId, blow: Option<Blow>, ctx: &mut Ctx<'_>) -> bool {
+        let group = &mut self.groups[id];
+        let looks = !group.is_at_rest(ctx) || group.leads_to(pod);
+        if let Some(blow) = blow.filter(|_| group.asks(self.backends.app(pod))) {
+            group.strike(pod, blow, &self.backends, &mut self.ledgers[id], ctx);
+        }
+        looks
     }
 
     /// The groups that a change of a pod concerns: those that ask it, and as a client's seat those that stand in it.
     fn concerned(&self, pod: PodId, as_seat: bool) -> Vec<GroupId> {
         let app = self.backends.app(pod);
-        let asking = self.asking[app].iter().filter(|id| self.groups[**id].sees(pod));
-        let seated = self.seated[app].iter().filter(|_| as_seat);
-        let mut groups: Vec<GroupId> = asking.chain(seated).copied().collect();
-        groups.sort_unstable();
-        groups.dedup();
+        let mut groups = Vec::new();
+        for id in self.asking[app].iter().filter(|id| self.groups[**id].sees(pod)) {
+            groups.push(*id);
+        }
+        if as_seat && !self.seated[app].is_empty() {
+            groups.extend(&self.seated[app]);
+            groups.sort_unstable();
+            groups.dedup();
+        }
         groups
     }
 
@@ -196,9 +208,12 @@ impl Traffic {
         let rate = of_app().map(|group| group.rate_to(pod)).sum::<f64>();
         let streams = of_app().map(|group| group.streams(pod)).sum::<u64>();
         let timeout = of_app().map(|group| ctx.spec.groups[group.id].timeout).max().unwrap_or(Span::ZERO);
-        let mut draw = ctx.draw(Purpose::InFlight, ctx.store.pods().name(pod), u64::from(process.number()));
-        let time = ServiceTimes::new(app, process.is_warm(), timeout).when(self.backends.works).slowed(sort.slower);
-        let wait = time.last_answer(rate, draw.unit()).max(wait_behind);
+        let mut wait = wait_behind;
+        if rate > 0.0 {
+            let mut draw = ctx.draw(Purpose::InFlight, ctx.store.pods().name(pod), u64::from(process.number()));
+            let time = ServiceTimes::new(app, process.is_warm(), timeout).when(self.backends.works).slowed(sort.slower);
+            wait = wait.max(time.last_answer(rate, draw.unit()));
+        }
         self.turn_pod(pod, Life::Closing, Serving::Closing, Some(blow), ctx);
         if streams == 0 {
             ctx.after(wait, Event::Traffic(TrafficEvent::Exits { pod, process: process.number() }));
@@ -306,17 +321,26 @@ impl Traffic {
     /// The time after which every kept-alive connection to a pod has carried an answer, and with it the announcement:
     /// the latest of as many exponential waits, in one draw.
     fn all_told_after(&self, pod: PodId, ctx: &Ctx<'_>) -> Span {
+        let groups = self.asking[self.backends.app(pod)].iter().map(|id| &self.groups[*id]);
+        let held: Vec<(u64, f64)> = groups.flat_map(|group| group.held(pod)).filter(|(_, rate)| *rate > 0.0).collect();
+        if held.is_empty() {
+            return Span::ZERO;
+        }
         let process = self.backends.pods[pod];
         let mut draw = ctx.draw(Purpose::Connections, ctx.store.pods().name(pod), u64::from(process.number()));
         let luck = libm::log(draw.unit().max(f64::MIN_POSITIVE));
-        let groups = self.asking[self.backends.app(pod)].iter().map(|id| &self.groups[*id]);
-        let held: Vec<(u64, f64)> = groups.flat_map(|group| group.held(pod)).filter(|(_, rate)| *rate > 0.0).collect();
         let all_told = |after: Span| {
             let told =
                 |(count, rate): &(u64, f64)| *count as f64 * libm::log(-libm::expm1(-rate * after.as_secs_f64()));
             held.iter().map(told).sum::<f64>() >= luck
         };
-        let (mut low, mut high) = (0, if held.is_empty() { 0 } else { LONGEST_WAIT.as_nanos() });
+        // It lies between what all would take at the highest rate, and at the lowest. Mostly they have one and the same.
+        let connections: u64 = held.iter().map(|(count, _)| count).sum();
+        let requests = -libm::log(-libm::expm1(luck / connections as f64));
+        let bounds = held.iter().map(|(_, rate)| ((requests / rate * 1e9) as u64).min(LONGEST_WAIT.as_nanos() - 1));
+        let mut low = bounds.clone().min().filter(|low| !all_told(Span::nanos(*low))).map_or(0, |low| low + 1);
+        let high = bounds.max().map(|high| high + 1).filter(|high| all_told(Span::nanos(*high)));
+        let mut high = high.unwrap_or(LONGEST_WAIT.as_nanos());
         while low < high {
             let middle = low + (high - low) / 2;
             if all_told(Span::nanos(middle)) { high = middle } else { low = middle + 1 }

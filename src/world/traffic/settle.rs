@@ -137,6 +137,7 @@ impl Group {
         self.keep(rest);
     }
 
+    #[inline(never)]
     fn serve_new(&mut self, flow: &Flow, luck: &mut Luck, backends: &Backends) -> Vec<(Peril, u64, f64)> {
         let weight = 1.0 / self.clients.len() as f64;
         let seconds = flow.to.since(flow.from).as_secs_f64();
@@ -172,6 +173,7 @@ impl Group {
         split.collect()
     }
 
+    #[inline(never)]
     fn serve_kept(
         &mut self,
         flow: &Flow,
@@ -205,8 +207,15 @@ impl Group {
                 (left, others) = (left - sent, others - 1);
                 (sent, flow.mean / all as f64)
             };
-            let picks = client.picks_between(flow.from, flow.to, backends).into_owned();
-            let used = client.pool.take((sent, mean), &picks, backends, idempotent, &mut luck.connections);
+            let astray =
+                (!client.stale.is_empty()).then(|| client.picks_between(flow.from, flow.to, backends).into_owned());
+            let used = client.pool.take(
+                (sent, mean),
+                astray.as_ref().unwrap_or(&client.picks),
+                backends,
+                idempotent,
+                &mut luck.connections,
+            );
             lost.extend(used.lost);
             client.leave_stale(flow, used.tries, seconds);
             self.count(place, backends, ctx);

@@ -61,7 +61,7 @@ impl Part {
         let restless = has_stale || leaves || moves && !safe;
         Part {
             flows: flows(client, backends),
-            bad: if restless { Vec::new() } else { client.picks.bad.clone() },
+            bad: if restless || safe { Vec::new() } else { client.picks.bad.clone() },
             perils: perils(client, streams, idempotent, now, backends),
             fails: client.picks.good.is_empty() && !client.pool.has_live(backends),
             hopes: !client.picks.good.is_empty(),
@@ -80,11 +80,8 @@ fn flows(client: &Client, backends: &Backends) -> Vec<Flow> {
     if picked > 0.0 {
         flows.extend(client.picks.good.iter().map(|(path, part)| Flow::new(target(path.via), path.pod, part * picked)));
     }
-    for (open, part) in client.pool.parts() {
-        if matches!(open.slot(backends), Slot::Live | Slot::Told) {
-            flows.push(Flow::new(target(open.path.via), open.path.pod, part));
-        }
-    }
+    let answered = client.pool.parts().filter(|(open, _)| matches!(open.slot(backends), Slot::Live | Slot::Told));
+    answered.for_each(|(open, part)| flows.push(Flow::new(target(open.path.via), open.path.pod, part)));
     flows.sort_unstable();
     flows
 }
@@ -104,7 +101,7 @@ fn perils(client: &Client, streams: bool, idempotent: bool, now: Time, backends:
             Slot::Broken => perils.push((Some(open.path.pod), Loss::Reset)),
         }
     }
-    if streams {
+    if streams || perils.is_empty() && client.stale.is_empty() {
         return perils;
     }
     for pod in client.stale.met(now) {
@@ -159,8 +156,12 @@ impl Tally {
         }
         self.failing -= usize::from(part.fails);
         self.hopeful -= usize::from(part.hopes);
-        self.restless.remove(&seat);
-        self.refilling.remove(&seat);
+        if part.restless {
+            self.restless.remove(&seat);
+        }
+        if part.refills {
+            self.refilling.remove(&seat);
+        }
     }
 
     /// Whether every pool stays as it is, whatever is sent.
@@ -191,7 +192,7 @@ impl Tally {
     }
     /// The ways in which a request can be lost.
     pub(super) fn perils(&self) -> Vec<Peril> {
-        self.perils.keys().copied().collect()
+        if self.perils.is_empty() { Vec::new() } else { self.perils.keys().copied().collect() }
     }
     /// Whether so many clients are all whose requests all fail.
     pub(super) fn all_fail(&self, clients: usize) -> bool {
@@ -202,7 +203,7 @@ impl Tally {
         self.hopeful > 0
     }
     /// Where answered requests go, by target and pod; all parts together are 1.
-    pub(super) fn shares(&self) -> Arc<[Share]> {
+    pub(super) fn shares(&mut self) -> Arc<[Share]> {
         self.flows.shares()
     }
 }

@@ -29,6 +29,8 @@ struct Kept {
     view: View,
     /// The groups that look at them, so that no other group's intervals end when they change.
     askers: Vec<GroupId>,
+    /// The last sync changed nothing of where the node's own new connections go.
+    same_picks: bool,
 }
 
 /// Where an app's rules stand among those of a node, or would. A node that asks all apps has each at its number.
@@ -92,7 +94,9 @@ impl View {
         let falls_back = self.falls_back && of(Endpoint::Ready).next().is_none();
         let wanted = if falls_back { Endpoint::Terminating } else { Endpoint::Ready };
         let even = share / of(wanted).count() as f64;
-        of(wanted).for_each(|pod| tell(pod, even));
+        for pod in of(wanted) {
+            tell(pod, even);
+        }
     }
     /// The pods that are picked from evenly, and the share of new connections that comes to each such side: both sides
     /// of a router's weight, or all. A side without a pod leaves its share to the other.
@@ -166,7 +170,15 @@ impl Views {
     pub(super) fn want(&mut self, node: NodeId, app: AppId, group: GroupId, ctx: &Ctx<'_>) -> &View {
         let rules = self.rules.entry(node).or_default();
         let at = place(rules, app).unwrap_or_else(|at| {
-            rules.insert(at, Kept { app, view: anew(node, app, ctx.rules.revision(node), ctx), askers: Vec::new() });
+            rules.insert(
+                at,
+                Kept {
+                    app,
+                    view: anew(node, app, ctx.rules.revision(node), ctx),
+                    askers: Vec::new(),
+                    same_picks: false,
+                },
+            );
             at
         });
         let kept = &mut rules[at];
@@ -218,6 +230,9 @@ impl Views {
     }
     /// The groups that look at a node's rules for one of these apps.
     pub(super) fn looking(&self, node: NodeId, apps: &[AppId]) -> Vec<GroupId> {
+        if let [app] = apps {
+            return self.kept(node, *app).map_or_else(Vec::new, |kept| kept.askers.clone());
+        }
         let askers = apps.iter().filter_map(|app| self.kept(node, *app)).map(|kept| &kept.askers);
         let mut groups: Vec<GroupId> = askers.flatten().copied().collect();
         groups.sort_unstable();
@@ -242,20 +257,23 @@ impl Views {
     pub(super) fn advance(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &Ctx<'_>) -> bool {
         let Some(rules) = self.rules.get_mut(&node) else { return false };
         if from == Revision(0) {
-            rules.iter_mut().for_each(|kept| kept.view = anew(node, kept.app, to, ctx));
+            rules.iter_mut().for_each(|kept| (kept.view, kept.same_picks) = (anew(node, kept.app, to, ctx), false));
             return false;
         }
         // Whether each app's rules refused before; what one sync changes, it changes at once.
         let mut refused: Vec<(usize, bool)> = Vec::new();
         for pod in ctx.store.endpoints_touched(from, to) {
             let Ok(at) = place(rules, ctx.store.pods().app(pod)) else { continue };
-            let Kept { app, view, .. } = &mut rules[at];
+            let Kept { app, view, same_picks, .. } = &mut rules[at];
             if let Err(first) = refused.binary_search_by_key(&at, |(at, _)| *at) {
                 refused.insert(first, (at, view.between || view.names_nobody()));
+                *same_picks = view.is_even() && view.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
                 view.falls_back = falls_back(node, ctx);
                 view.weight = weight(*app, to, ctx);
             }
-            view.set(pod, ctx.store.pods().endpoint_at(pod, to));
+            let endpoint = ctx.store.pods().endpoint_at(pod, to);
+            *same_picks = *same_picks && view.weight.is_none() && view.names(pod) == (endpoint == Endpoint::Ready);
+            view.set(pod, endpoint);
         }
         let mut first = false;
         for (at, refused) in refused {
@@ -264,6 +282,10 @@ impl Views {
             first |= view.between;
         }
         first
+    }
+    /// Whether the last sync of a node's rules for an app left its own new connections going where they went.
+    pub(super) fn has_same_picks(&self, node: NodeId, app: AppId) -> bool {
+        self.kept(node, app).is_some_and(|kept| kept.same_picks)
     }
     /// The apps whose rules on this node neither refuse nor forward.
     pub(super) fn between(&self, node: NodeId) -> Vec<AppId> {

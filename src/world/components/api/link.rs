@@ -2,7 +2,7 @@
 
 use super::client::{DIAL_TIMEOUT, Link, Parked, Route, SILENCE_NOTICED};
 use super::{Api, ApiEvent, skew};
-use crate::base::{Span, Version};
+use crate::base::{Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -148,18 +148,24 @@ impl Api {
     }
 
     /// The attempts that a parked client has made up to now.
+    #[inline]
     pub(super) fn catch_up(&mut self, client: ClientId, ctx: &Ctx<'_>) {
-        while let Some(parked) = self.clients[client].parked.filter(|parked| parked.next < ctx.now) {
-            let who = &mut self.clients[client];
-            if parked.generation != who.generation {
-                who.parked = None;
-                return;
-            }
-            (who.dials, who.failures) = (who.dials + 1, who.failures + 1);
-            let wasted = self.one_way(client, ctx) * 2;
-            let next = parked.next + self.wait_to_redial(client, wasted, ctx);
-            self.clients[client].parked = Some(Parked { next, ..parked });
+        if let Some(parked) = self.clients[client].parked.filter(|parked| parked.next < ctx.now) {
+            let is_current = parked.generation == self.clients[client].generation;
+            self.clients[client].parked =
+                is_current.then(|| Parked { next: self.attempts(client, parked.next, ctx), ..parked });
         }
+    }
+
+    /// Counts a client's attempts from the `next` one on; when the first comes that is not past.
+    fn attempts(&mut self, client: ClientId, mut next: Time, ctx: &Ctx<'_>) -> Time {
+        let wasted = self.one_way(client, ctx) * 2;
+        while next < ctx.now {
+            let who = &mut self.clients[client];
+            (who.dials, who.failures) = (who.dials + 1, who.failures + 1);
+            next += self.wait_to_redial(client, wasted, ctx);
+        }
+        next
     }
 
     /// A master's server listens: its own clients find it at their next attempt.

@@ -32,7 +32,7 @@ use request::Requests;
 use rotation::Rotation;
 use server::Server;
 
-use crate::base::{Id, IdVec, Name, Pages, Span, Time, Version};
+use crate::base::{Id, IdVec, Name, Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId, NodeId, RequestId};
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::fact::Fact;
@@ -169,7 +169,7 @@ pub enum ApiEvent {
 /// The API path's state.
 #[derive(Clone, Debug)]
 pub struct Api {
-    clients: Pages<ClientId, Client>,
+    clients: IdVec<ClientId, Client>,
     servers: IdVec<MasterId, Server>,
     rotation: Rotation,
     requests: Requests,
@@ -186,7 +186,7 @@ impl Api {
     /// The servers of these machines, down, and their load balancer without targets.
     pub fn new(machines: &[NodeId], version: Version, ctx: &Ctx<'_>) -> Api {
         let mut api = Api {
-            clients: Pages::new(),
+            clients: IdVec::new(),
             servers: IdVec::new(),
             rotation: Rotation::default(),
             requests: Requests::default(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::client::Link;
 use super::{Api, ApiEvent};
-use crate::base::{IdVec, Pages, Time};
+use crate::base::{IdVec, Time};
 use crate::world::ids::{ClientId, NodeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -24,7 +24,7 @@ pub(super) struct Followers {
     /// The leading process of each component.
     leading: [Option<ClientId>; 2],
     /// When each client's last delivery arrives (events of one watch come in order), and how many it had.
-    busy_until: Pages<ClientId, (Time, u64)>,
+    busy_until: IdVec<ClientId, (Time, u64)>,
     /// What comes, and when, to clients at work: they look at it when they are done, and nothing happens before.
     coming: BTreeMap<ClientId, VecDeque<(Time, Revision)>>,
     /// Every delivery is an event. For tests: outcomes must be the same.

@@ -30,10 +30,10 @@ impl Api {
             let name = if tried.is_empty() { name } else { name.part(tried.len() as u64) };
             let draw = || ctx.draw(Purpose::ServerPick, name, ordinal);
             let Some(master) = self.rotation.pick(balancer, &tried, draw) else { break };
-            tried.push(master);
             if self.is_open(master, ctx) {
                 return Ok((master, waited));
             }
+            tried.push(master);
             failure = match ctx.net.reaches(self.servers[master].node) {
                 true => (ApiError::Refused, waited + balancer.connect_retry),
                 false => {
@@ -49,10 +49,12 @@ impl Api {
     /// one of these for every client.
     pub(super) fn ends(&self, ctx: &Ctx<'_>) -> Vec<MasterId> {
         let balancer = &ctx.spec.control_plane.load_balancer;
-        let all = self.rotation.candidates(balancer);
-        let open: Vec<MasterId> = all.iter().copied().filter(|master| self.is_open(*master, ctx)).collect();
-        let finds = !open.is_empty() && all.len() - open.len() <= balancer.next_tries as usize;
-        if finds { open } else { all }
+        let mut all = self.rotation.candidates(balancer);
+        let open = all.iter().filter(|master| self.is_open(**master, ctx)).count();
+        if open > 0 && all.len() - open <= balancer.next_tries as usize {
+            all.retain(|master| self.is_open(*master, ctx));
+        }
+        all
     }
 
     /// Whether a connection to a server is made.

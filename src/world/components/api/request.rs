@@ -1,8 +1,9 @@
 //! Requests under way: each in its place from the moment it is sent until etcd has done with it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use super::admission::Failed;
+use crate::base::Pool;
 use crate::world::ids::{ClientId, MasterId, RequestId};
 use crate::world::messages::effects::Reply;
 use crate::world::store::Change;
@@ -36,47 +37,63 @@ pub struct Pending {
 #[derive(Clone, Debug, Default)]
 pub struct Requests {
     next: u32,
-    /// The last ones, each at the place of its number: most are done before that is needed again.
-    recent: [Option<(u32, Pending)>; RECENT],
-    older: BTreeMap<u32, Pending>,
+    pending: Pool<Option<Pending>>,
+    under_way: usize,
+    /// Where each request is, from the newest back to the oldest of these that is under way.
+    recent: VecDeque<Option<u32>>,
+    /// Where those are that have stayed for too long for that.
+    older: BTreeMap<u32, u32>,
 }
 
-/// More than the drain of one node has under way.
-const RECENT: usize = 32;
+/// For each request under way, so many that are done may lie between them.
+const SPARSEST: usize = 32;
 
 impl Requests {
     /// Adds a request.
     #[inline]
     pub fn add(&mut self, pending: Pending) -> RequestId {
-        let id = self.next;
+        self.recent.push_front(Some(self.pending.put(Some(pending))));
+        self.under_way += 1;
         self.next += 1;
-        if let Some((other, pending)) = self.recent[id as usize % RECENT].replace((id, pending)) {
-            self.older.insert(other, pending);
-        }
-        RequestId(id)
+        RequestId(self.next - 1)
     }
     /// A request, unless it is done.
     #[inline]
     pub fn get_mut(&mut self, id: RequestId) -> Option<&mut Pending> {
-        match &mut self.recent[id.0 as usize % RECENT] {
-            Some((recent, pending)) if *recent == id.0 => Some(pending),
-            Some(_) | None => self.older.get_mut(&id.0),
-        }
+        let place = match self.recent.get(self.age(id)) {
+            Some(place) => (*place)?,
+            None => *self.older.get(&id.0)?,
+        };
+        self.pending[place].as_mut()
     }
     /// Ends a request.
     #[inline]
     pub fn remove(&mut self, id: RequestId) -> Option<Pending> {
-        match self.recent[id.0 as usize % RECENT].take_if(|(recent, _)| *recent == id.0) {
-            Some((_, pending)) => Some(pending),
-            None => self.older.remove(&id.0),
+        let place = match self.recent.get_mut(self.age(id)) {
+            Some(place) => place.take()?,
+            None => self.older.remove(&id.0)?,
+        };
+        self.under_way -= 1;
+        while self.recent.back() == Some(&None) || self.recent.len() > self.under_way * SPARSEST {
+            if let Some(Some(stays)) = self.recent.pop_back() {
+                self.older.insert(self.next - 1 - self.recent.len() as u32, stays);
+            }
         }
+        self.pending.free(place);
+        self.pending[place].take()
     }
     /// Requests under way that match, in order.
     pub fn matching(&self, wanted: impl Fn(&Pending) -> bool) -> Vec<RequestId> {
-        let all = self.older.iter().chain(self.recent.iter().flatten().map(|(id, pending)| (id, pending)));
-        let mut found: Vec<RequestId> = all.filter(|(_, item)| wanted(item)).map(|(id, _)| RequestId(*id)).collect();
-        found.sort_unstable();
-        found
+        let recent = (self.next - self.recent.len() as u32..).zip(self.recent.iter().rev());
+        let recent = recent.filter_map(|(id, place)| Some((id, (*place)?)));
+        let all = self.older.iter().map(|(id, place)| (*id, *place)).chain(recent);
+        all.filter(|(_, place)| self.pending[*place].as_ref().is_some_and(&wanted))
+            .map(|(id, _)| RequestId(id))
+            .collect()
+    }
+    /// How many have come after this one.
+    fn age(&self, id: RequestId) -> usize {
+        self.next.wrapping_sub(id.0).wrapping_sub(1) as usize
     }
 }
 
@@ -102,7 +119,12 @@ mod tests {
         let first = requests.add(pending.clone());
         assert!(requests.remove(first).is_some());
         let second = requests.add(pending.clone());
-        let later: Vec<RequestId> = (0..2 * RECENT).map(|_| requests.add(pending.clone())).collect();
+        for _ in 0..2 * SPARSEST {
+            let brief = requests.add(pending.clone());
+            requests.remove(brief);
+        }
+        assert!(requests.recent.is_empty(), "one that stays holds no room for those after it");
+        let later: Vec<RequestId> = (0..3).map(|_| requests.add(pending.clone())).collect();
         assert_eq!(requests.matching(|_| true), [vec![second], later].concat());
         assert_ne!(first, second);
         assert!(requests.get_mut(first).is_none());

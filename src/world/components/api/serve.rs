@@ -138,7 +138,12 @@ impl Api {
                 return None;
             }
         }
-        Some((pending.server, pending.change.clone()))
+        let change = match &mut pending.change {
+            // Nobody reads a change here once it is stored.
+            Change::Endpoints { app, pods } => Change::Endpoints { app: *app, pods: std::mem::take(pods) },
+            change => change.clone(),
+        };
+        Some((pending.server, change))
     }
 
     /// Who sent a request that is under way.

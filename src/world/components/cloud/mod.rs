@@ -13,6 +13,7 @@ use crate::world::messages::fact::Fact;
 use crate::world::messages::reported::{Instance, RefusedLaunch};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{MachineSpec, NodeGroupSpec};
+use crate::world::tables::census::Census;
 pub use faults::{CloudDisturbance, Flaw, Trouble};
 use launches::{Launches, Order};
 use upkeep::Upkeep;
@@ -96,6 +97,7 @@ pub enum CloudEvent {
 #[derive(Clone, Debug, Default)]
 pub struct Cloud {
     instances: IdVec<NodeId, Instance>,
+    census: Census,
     names: IdVec<NodeId, Name>,
     /// How often a machine has left its group or has begun to go.
     left: u64,
@@ -129,6 +131,16 @@ impl Cloud {
         &self.instances
     }
 
+    /// The same by group and place.
+    pub(crate) fn census(&self) -> &Census {
+        &self.census
+    }
+
+    /// Those of any group that ever had a place of this number.
+    fn in_slot(&self, slot: u32) -> impl Iterator<Item = &Instance> {
+        self.census.in_slot(slot).map(|node| &self.instances[node])
+    }
+
     /// Another number whenever a group has one machine more or less.
     pub fn fleet(&self) -> u64 {
         self.left + self.instances.len() as u64
@@ -148,6 +160,7 @@ impl Cloud {
     pub fn add(&mut self, instance: Instance, name: Name) -> NodeId {
         self.names.push(name);
         self.boots.push(0);
+        self.census.add(instance.pool, instance.slot, instance.running && !instance.detached);
         self.instances.push(instance)
     }
 
@@ -167,9 +180,8 @@ impl Cloud {
     /// The successor of a machine, as its group's template has it now; `incarnation` counts the place's machines.
     pub fn successor(&self, node: NodeId) -> (Instance, u32) {
         let old = &self.instances[node];
-        let same_place =
-            |other: &&Instance| other.pool == old.pool && other.slot == old.slot && other.master == old.master;
-        let incarnation = self.instances.iter().filter(same_place).count() as u32;
+        let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
+        let incarnation = self.in_slot(old.slot).filter(same_place).count() as u32;
         let version = old.pool.map_or(self.masters_template, |pool| self.templates[pool]);
         let first = old.label.split('.').next().unwrap_or_default();
         let label = format!("{first}.{incarnation}");
@@ -178,8 +190,7 @@ impl Cloud {
 
     /// One machine more for a group, in this place, as the group's template has it now; how many it had before.
     pub fn grown(&self, pool: PoolId, slot: u32, group: &str) -> (Instance, u32) {
-        let same_place = |other: &&Instance| other.pool == Some(pool) && other.slot == slot;
-        let incarnation = self.instances.iter().filter(same_place).count() as u32;
+        let incarnation = self.in_slot(slot).filter(|other| other.pool == Some(pool)).count() as u32;
         let first = format!("{group}-{}", slot + 1);
         let label = if incarnation == 0 { first } else { format!("{first}.{incarnation}") };
         let version = self.templates[pool];
@@ -404,6 +415,7 @@ impl Cloud {
             return;
         }
         self.instances[node].running = false;
+        self.census.leaves(self.instances[node].pool, node);
         self.left += 1;
         self.launches.stopping(node);
         ctx.note(Fact::MachineStopping { node });
@@ -416,6 +428,7 @@ impl Cloud {
             return;
         }
         self.instances[node].detached = true;
+        self.census.leaves(self.instances[node].pool, node);
         self.left += 1;
         let wait = machine(self.instances[node].pool, ctx).launch;
         let wait = wait.sample(&mut ctx.draw(Purpose::Launch, self.names[node], 0));

@@ -1,6 +1,6 @@
 //! What the leader's caches add up to: counts per app and per ReplicaSet, kept with every change that is heard.
 
-use crate::base::{Id, IdVec, Pages};
+use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, PodId, SetId};
 use crate::world::store::{Endpoint, Phase, PodObject};
 
@@ -102,7 +102,7 @@ pub(super) struct SetCount {
 /// Pods as last heard, and the counts over them.
 #[derive(Clone, Debug)]
 pub(super) struct Cache {
-    marks: Pages<PodId, Packed>,
+    marks: IdVec<PodId, Packed>,
     apps: IdVec<AppId, AppCount>,
     sets: Vec<SetCount>,
 }
@@ -110,7 +110,7 @@ pub(super) struct Cache {
 impl Cache {
     /// Nothing heard yet.
     pub(super) fn new(apps: usize) -> Cache {
-        Cache { marks: Pages::new(), apps: (0..apps).map(|_| AppCount::default()).collect(), sets: Vec::new() }
+        Cache { marks: IdVec::new(), apps: (0..apps).map(|_| AppCount::default()).collect(), sets: Vec::new() }
     }
     /// An app's pods.
     pub(super) fn app(&self, app: AppId) -> AppCount {

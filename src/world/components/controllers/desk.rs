@@ -77,6 +77,10 @@ impl Desk<'_> {
     pub(super) fn is_out_of_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         Behaviour::of(self.version).out_of_service && self.node(node, ctx).is_some_and(|node| node.out_of_service)
     }
+    /// Whether a node is there, and in service.
+    pub(super) fn is_home(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
+        self.node(node, ctx).is_some() && !self.is_out_of_service(node, ctx)
+    }
     /// A write whose answer comes back as [`Asked::Of`]; count it with `Workqueue::sent`.
     pub(super) fn write(&self, key: Key, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {

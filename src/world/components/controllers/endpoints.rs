@@ -7,7 +7,7 @@ use super::Key;
 use super::cache;
 use super::desk::Desk;
 use super::workqueue::{Settled, Workqueue};
-use crate::base::{IdVec, Pages};
+use crate::base::IdVec;
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::effects::Ctx;
@@ -33,13 +33,13 @@ fn wanted_endpoint(pod: &PodObject, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Endpoint 
 pub(super) struct Endpoints {
     apps: IdVec<AppId, Slices>,
     /// What was last written of each pod.
-    written: Pages<PodId, Endpoint>,
+    written: IdVec<PodId, Endpoint>,
 }
 
 impl Endpoints {
     /// Nothing written yet.
     pub(super) fn new(apps: usize) -> Endpoints {
-        Endpoints { apps: (0..apps).map(|_| Slices::default()).collect(), written: Pages::new() }
+        Endpoints { apps: (0..apps).map(|_| Slices::default()).collect(), written: IdVec::new() }
     }
 
     /// What the slices say already, as a new leader lists them.
@@ -100,7 +100,8 @@ impl Endpoints {
         if pods.is_empty() {
             return;
         }
-        self.apps[app].under_way = pods.iter().map(|(pod, _)| *pod).collect();
+        self.apps[app].under_way.clear();
+        self.apps[app].under_way.extend(pods.iter().map(|(pod, _)| *pod));
         queue.sent(Key::Endpoints(app));
         desk.write(Key::Endpoints(app), Change::Endpoints { app, pods }, ctx);
     }
@@ -109,7 +110,7 @@ impl Endpoints {
     /// slices as heard, and written again. What has come up meanwhile follows at once, which is before the watch has
     /// brought the write back as a rule: from 1.19 on that is a failure, too.
     pub(super) fn settled(&mut self, app: AppId, settled: &mut Settled, desk: &Desk<'_>, ctx: &Ctx<'_>) {
-        let under_way = std::mem::take(&mut self.apps[app].under_way);
+        let mut under_way = std::mem::take(&mut self.apps[app].under_way);
         let heard = |pod: PodId| ctx.store.pods().endpoint_at(pod, desk.cursor);
         if settled.failed {
             for pod in under_way {
@@ -121,6 +122,8 @@ impl Endpoints {
         settled.dirty |= !self.apps[app].changed.is_empty();
         let awaits_echo = Behaviour::of(desk.version).slices_wait_for_their_echo;
         settled.failed = awaits_echo && settled.dirty && under_way.iter().any(|pod| heard(*pod) != *self.written(*pod));
+        under_way.clear();
+        self.apps[app].under_way = under_way;
     }
 
     fn written(&mut self, pod: PodId) -> &mut Endpoint {

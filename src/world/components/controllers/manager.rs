@@ -17,7 +17,7 @@ use super::taint_eviction::TaintEviction;
 use super::volumes::Volumes;
 use super::workqueue::Workqueue;
 use super::{ControllersEvent, Key};
-use crate::base::{Id, IdVec, Span, Time, Version};
+use crate::base::{Id, IdSet, IdVec, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, ClientId, MasterId, NodeId, PodId, VolumeId};
 use crate::world::lease::Election;
@@ -42,6 +42,8 @@ pub(super) struct ControllerManager {
     /// The time that filling takes has passed.
     synced: bool,
     cache: Cache,
+    /// Nodes that were last heard of as there, and in service: their pods are no orphans.
+    homes: IdSet<NodeId>,
     queue: Workqueue,
     deployments: Deployments,
     progress: Progress,
@@ -87,6 +89,7 @@ impl ControllerManager {
             filled: false,
             synced: false,
             cache: Cache::new(apps),
+            homes: IdSet::default(),
             queue: Workqueue::new(ctx.spec),
             deployments: Deployments::default(),
             progress: Progress::default(),
@@ -137,6 +140,7 @@ impl ControllerManager {
             }
         }
         for node in machines.ids() {
+            self.homes.set(node, desk.is_home(node, ctx));
             self.nodes.list(node, floor, &desk, ctx);
         }
         self.autoscaling.begin(&desk, ctx);
@@ -233,7 +237,7 @@ impl ControllerManager {
         let desk = desk!(self, machines);
         let Some(object) = ctx.store.pods().at(pod, desk.cursor) else { return };
         let (old, new) = self.cache.absorb(pod, &object);
-        let homeless = object.node.filter(|node| desk.node(*node, ctx).is_none() || desk.is_out_of_service(*node, ctx));
+        let homeless = object.node.filter(|node| !self.homes.contains(*node) && !desk.is_home(*node, ctx));
         let (app, set) = (object.app, object.set);
         if let Some(node) = homeless {
             self.gc.check(node, &desk, ctx);
@@ -276,6 +280,7 @@ impl ControllerManager {
 
     fn node_changed(&mut self, node: NodeId, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         let desk = desk!(self, machines);
+        self.homes.set(node, desk.is_home(node, ctx));
         self.nodes.node_changed(node, &mut self.queue, &desk, ctx);
         self.taints.node_changed(node, &desk, ctx);
         self.daemons.node_changed(node, &mut self.queue, &desk, ctx);

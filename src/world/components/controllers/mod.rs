@@ -16,6 +16,7 @@ mod node_lifecycle;
 mod pod_gc;
 mod progress;
 mod replica_sets;
+mod roll_call;
 mod rolling;
 mod stateful_sets;
 mod taint_eviction;

@@ -5,10 +5,11 @@
 
 use super::cache::has_ended;
 use super::desk::{Desk, Errand};
+use super::roll_call::RollCall;
 use super::workqueue::Workqueue;
 use super::zones::{self, PASS_PERIOD, Zone, ZoneState};
 use super::{ControllersEvent, Key};
-use crate::base::{Id, Span, Time};
+use crate::base::{Id, IdSet, Span, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, ZoneId};
 use crate::world::messages::effects::Ctx;
@@ -50,6 +51,7 @@ pub(super) struct NodeLifecycle {
     /// The pending tick.
     tick: Time,
     nodes: Vec<Watched>,
+    roll: RollCall,
     zones: Vec<Zone>,
     all_full: bool,
     /// Every tick is an event. For tests: outcomes must be the same.
@@ -65,6 +67,7 @@ impl NodeLifecycle {
             default_eviction: if behaviour.taint_eviction { Eviction::Taints } else { Eviction::Timeout },
             tick: Time::NEVER,
             nodes: Vec::new(),
+            roll: RollCall::default(),
             zones: Vec::new(),
             all_full: false,
             eager: false,
@@ -123,17 +126,23 @@ impl NodeLifecycle {
             return;
         }
         self.tick = Time::NEVER;
-        let mut counts = vec![(0, 0); self.zones.len()];
-        let mut queued = vec![false; self.nodes.len()];
-        self.zones.iter().flat_map(|zone| &zone.queue).for_each(|node| queued[node.index()] = true);
-        for node in (0..self.nodes.len()).map(NodeId::from_index) {
+        self.roll.call(ctx.pulses.beating());
+        let well = |zone: usize| (self.roll.well_in(ZoneId::from_index(zone)), 0);
+        let mut counts: Vec<(u32, u32)> = (0..self.zones.len()).map(well).collect();
+        let mut queued = IdSet::default();
+        self.zones.iter().flat_map(|zone| &zone.queue).for_each(|node| queued.set(*node, true));
+        for node in self.roll.doubted().collect::<Vec<NodeId>>() {
             let watched = &self.nodes[node.index()];
             if watched.ready.is_none() {
+                if !watched.pods_left {
+                    self.roll.found_gone(node);
+                }
                 continue;
             }
             let (zone, renews) = (desk.machines[node].zone, self.renews(node, ctx));
-            if renews && watched.is_well() && !queued[node.index()] && counts.get(zone.index()).is_some() {
+            if renews && watched.is_well() && !queued.contains(node) && counts.get(zone.index()).is_some() {
                 counts[zone.index()].0 += 1;
+                self.roll.found_well(node, zone);
                 continue;
             }
             let Some(object) = desk.node(node, ctx) else { continue };
@@ -159,7 +168,7 @@ impl NodeLifecycle {
                     Eviction::Taints => true,
                     Eviction::Timeout => self.times_out(node, &object, ctx).is_some_and(|due| due <= ctx.now),
                 };
-                if due && !queued[node.index()] && !self.nodes[node.index()].no_execute {
+                if due && !queued.contains(node) && !self.nodes[node.index()].no_execute {
                     self.zones[zone].queue.push_back(node);
                 }
             }
@@ -229,9 +238,8 @@ impl NodeLifecycle {
     /// While no node of any zone is Ready the controller blames itself: no NoExecute taints at all, and afterwards all
     /// clocks start over. Otherwise each zone's state sets its pace.
     fn disruption(&mut self, counts: &[(u32, u32)], queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        let states: Vec<ZoneState> = counts.iter().map(|(ready, not)| zones::state(*ready, *not)).collect();
-        let peopled = |i: &usize| counts[*i] != (0, 0);
-        let all = (0..states.len()).filter(peopled).all(|i| states[i] == ZoneState::Full);
+        let state = |(ready, not): &(u32, u32)| zones::state(*ready, *not);
+        let all = counts.iter().filter(|count| **count != (0, 0)).all(|count| state(count) == ZoneState::Full);
         let all = all && counts.iter().any(|count| *count != (0, 0));
         let was = std::mem::replace(&mut self.all_full, all);
         if all && !was {
@@ -246,9 +254,9 @@ impl NodeLifecycle {
             }
         }
         if !all {
-            for (zone, (state, count)) in self.zones.iter_mut().zip(states.iter().zip(counts)) {
-                if was || zone.state != *state {
-                    zone.pace(*state, count.0 + count.1, ctx.now);
+            for (zone, count) in self.zones.iter_mut().zip(counts) {
+                if was || zone.state != state(count) {
+                    zone.pace(state(count), count.0 + count.1, ctx.now);
                 }
             }
         }
@@ -271,8 +279,8 @@ impl NodeLifecycle {
 
     fn plan_tick(&mut self, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let later = ctx.now + Span::nanos(1);
-        let retry = self.nodes.iter().any(|watched| watched.pods_left);
-        let known = || (0..self.nodes.len()).filter(|at| self.nodes[*at].ready.is_some()).map(NodeId::from_index);
+        let retry = self.roll.doubted().any(|node| self.nodes[node.index()].pods_left);
+        let known = || self.roll.doubted().filter(|node| self.nodes[node.index()].ready.is_some());
         let detections = known()
             .filter(|node| !ctx.pulses.is_beating(*node))
             .filter_map(|node| self.detection(node, desk, ctx))
@@ -360,6 +368,7 @@ impl NodeLifecycle {
         if self.nodes.len() <= node.index() {
             self.nodes.resize(node.index() + 1, UNSEEN);
         }
+        self.roll.doubt(node);
         &mut self.nodes[node.index()]
     }
     fn zone(&mut self, zone: ZoneId) -> usize {

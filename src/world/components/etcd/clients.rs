@@ -72,9 +72,7 @@ impl Etcd {
         };
         self.waiting[which].place = place;
         let in_time = match (place, self.members[origin].lead) {
-            (Place::Entry(index, _), Some(lead)) => {
-                self.commit_time(lead.into(), index) <= self.waiting[which].deadline
-            }
+            (Place::Entry(index, _), Some(lead)) => self.commits_by(lead.into(), index, self.waiting[which].deadline),
             (Place::Blocked | Place::Lost | Place::Entry(..), _) => false,
         };
         if self.eager || !in_time {

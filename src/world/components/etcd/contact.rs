@@ -30,6 +30,7 @@ impl Etcd {
     }
 
     /// Brings members that stand alone up to now: their campaigns reach nobody, so they are not events.
+    #[inline]
     pub(super) fn settle(&mut self, ctx: &mut Ctx<'_>) {
         self.now = ctx.now;
         if self.alone == 0 || self.eager {
@@ -42,6 +43,7 @@ impl Etcd {
         }
     }
 
+    #[inline(never)]
     fn campaign_alone(&mut self, member: usize, ctx: &Ctx<'_>) {
         let settings = self.settings;
         let me = &mut self.members[member];
@@ -300,7 +302,7 @@ impl Etcd {
         let armed = leading.check_armed;
         if let Some(leading) = &mut self.members[leader].leading {
             leading.alarm += 1;
-            leading.commit_armed = false;
+            leading.next_commit = None;
             leading.check_armed = doubtful || armed;
             let alarm = leading.alarm;
             if let (true, Some(at)) = (leading.check_armed, next) {

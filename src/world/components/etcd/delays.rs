@@ -66,6 +66,19 @@ pub(super) enum Disk {
     CatchUp,
 }
 
+/// Entries whose delays are drawn together.
+const AHEAD: usize = 8;
+
+/// What some entries in a row take with one member. A draw depends on nothing but its key, so it may be made early.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Ahead {
+    /// The leader that they come from, and the first one's index.
+    of: Option<(usize, u64)>,
+    there: [Span; AHEAD],
+    fsync: [Span; AHEAD],
+    back: [Span; AHEAD],
+}
+
 /// Settings that all members share.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Settings {
@@ -108,18 +121,15 @@ impl Settings {
         self.tick * u64::from(n)
     }
 
-    /// One-way delay of a message. Always inlined: the legs of one entry share most of their names.
-    #[inline(always)]
+    /// One-way delay of a message.
     pub(super) fn wire(&self, ctx: &Ctx<'_>, from: usize, to: usize, leg: Leg, ordinal: u64) -> Span {
         if from == to {
             return Span::ZERO;
         }
-        let name = member_name(from).part(to as u64).part(leg as u64);
-        self.network.sample(&mut ctx.draw(Purpose::Network, name, ordinal))
+        self.network.sample(&mut ctx.draw(Purpose::Network, leg_name(from, to, leg), ordinal))
     }
 
     /// Time of a write to a member's disk; what else goes on there now decides of which kind it is.
-    #[inline]
     pub(super) fn fsync(&self, ctx: &Ctx<'_>, member: usize, disk: Disk, ordinal: u64) -> Span {
         let busy = self.fsync_busy.as_ref().filter(|_| ctx.runtimes.work(ctx.now));
         busy.unwrap_or(&self.fsync).sample(&mut ctx.draw(
@@ -129,12 +139,50 @@ impl Settings {
         ))
     }
 
+    /// What an entry takes from its leader to a member, onto that one's disk, and as an acknowledgement back.
+    #[inline]
+    pub(super) fn entry(
+        &self,
+        ctx: &Ctx<'_>,
+        (leader, to): (usize, usize),
+        index: u64,
+        ahead: &mut Ahead,
+    ) -> [Span; 3] {
+        let place = (index % AHEAD as u64) as usize;
+        let first = index - place as u64;
+        if ahead.of != Some((leader, first)) {
+            *ahead = self.ahead(ctx, (leader, to), first);
+        }
+        let fsync =
+            if self.fsync_busy.is_some() { self.fsync(ctx, to, Disk::Entry, index) } else { ahead.fsync[place] };
+        [ahead.there[place], fsync, ahead.back[place]]
+    }
+
+    #[inline(never)]
+    fn ahead(&self, ctx: &Ctx<'_>, (leader, to): (usize, usize), first: u64) -> Ahead {
+        let drawn = |of: &Prepared, purpose, name| of.samples(|place| ctx.draw(purpose, name, first + place as u64));
+        let wire = |from, to, leg| match from == to {
+            true => [Span::ZERO; AHEAD],
+            false => drawn(&self.network, Purpose::Network, leg_name(from, to, leg)),
+        };
+        Ahead {
+            of: Some((leader, first)),
+            there: wire(leader, to, Leg::Append),
+            fsync: drawn(&self.fsync, Purpose::Fsync, member_name(to).part(Disk::Entry as u64)),
+            back: wire(to, leader, Leg::Ack),
+        }
+    }
+
     /// A randomised election time-out, in ticks: `election` to twice that less one, each equally likely. Source: etcd
     /// `raft.go`, `resetRandomizedElectionTimeout`.
     pub(super) fn patience(&self, ctx: &Ctx<'_>, member: usize, ordinal: u64) -> u32 {
         let mut draw = ctx.draw(Purpose::ElectionTimeout, member_name(member), ordinal);
         self.election + draw.below(u64::from(self.election)) as u32
     }
+}
+
+fn leg_name(from: usize, to: usize, leg: Leg) -> Name {
+    member_name(from).part(to as u64).part(leg as u64)
 }
 
 /// The stable name of a member.

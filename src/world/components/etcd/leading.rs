@@ -1,6 +1,6 @@
 //! What a leader knows: how far each follower is, and who has answered lately.
 
-use super::log::{Index, Term, keep_last_of};
+use super::log::{Index, Term, keep_last_of, last_done};
 use crate::base::Time;
 
 /// How a leader's stream to a follower stands.
@@ -70,7 +70,7 @@ impl Stream {
 
     /// Up to which index acknowledgements have come by `now`.
     pub(super) fn matched_at(&self, now: Time) -> Index {
-        self.acks.iter().take_while(|ack| ack.at <= now).map(|ack| ack.index).fold(self.matched, Index::max)
+        last_done(&self.acks, |ack| ack.at <= now).map_or(self.matched, |last| self.acks[last].index.max(self.matched))
     }
 
     /// When the acknowledgement of this index comes.
@@ -87,9 +87,11 @@ impl Stream {
     }
 
     /// Forgets acknowledgements that have come, but the newest: its time is a sign of life.
+    #[inline]
     pub(super) fn prune(&mut self, now: Time) {
-        self.matched = self.matched_at(now);
-        keep_last_of(&mut self.acks, |ack| ack.at <= now);
+        if let Some(newest) = keep_last_of(&mut self.acks, |ack| ack.at <= now) {
+            self.matched = self.matched.max(newest.index);
+        }
     }
 }
 
@@ -110,8 +112,8 @@ pub(super) struct LeaderState {
     pub(super) transfer: Option<u8>,
     /// Only the newest alarms count.
     pub(super) alarm: u32,
-    /// A commit alarm is pending.
-    pub(super) commit_armed: bool,
+    /// The entry whose commit has an alarm, and when that rings.
+    pub(super) next_commit: Option<(Index, Time)>,
     /// A check-quorum alarm is pending.
     pub(super) check_armed: bool,
     /// The end of its log when it was last looked at: a leader only appends.
@@ -128,7 +130,7 @@ impl LeaderState {
             streams: vec![Stream::gone(); members],
             transfer: None,
             alarm: 0,
-            commit_armed: false,
+            next_commit: None,
             check_armed: false,
             kept: (0, 0),
         }

@@ -33,16 +33,23 @@ pub(super) struct Log {
     writes: Vec<Write>,
 }
 
-/// Of the items at the front that are done only the last one stays.
+/// The place of the last item that is done. They are done in their order: mostly all, in a burst the first few.
 #[inline]
-pub(super) fn keep_last_of<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) {
-    let over = items.iter().take_while(|item| done(item)).count().saturating_sub(1);
+pub(super) fn last_done<T>(items: &[T], done: impl Fn(&T) -> bool) -> Option<usize> {
+    if done(items.last()?) { Some(items.len() - 1) } else { items.iter().position(|item| !done(item))?.checked_sub(1) }
+}
+
+/// Of the items that are done only the last one stays; which that is.
+#[inline]
+pub(super) fn keep_last_of<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
+    let over = last_done(items, done)?;
     match items[over..] {
-        _ if over == 0 => {}
         [last] => items[0] = last,
+        _ if over == 0 => {}
         _ => items.copy_within(over.., 0),
     }
     items.truncate(items.len() - over);
+    Some(items[0])
 }
 
 impl Log {

@@ -72,6 +72,8 @@ pub(super) struct Member {
     pub(super) linked: bool,
     /// Each write to its disk takes at least so long.
     pub(super) stall: Span,
+    /// What the next entries take.
+    pub(super) ahead: super::delays::Ahead,
     /// It will not start again with its data.
     pub(super) corrupt: bool,
     /// The version in which it would run if its data were sound.
@@ -153,6 +155,7 @@ impl Member {
             process: Process::Down,
             linked: true,
             stall: Span::ZERO,
+            ahead: Default::default(),
             corrupt: false,
             kept_down: None,
             removed: false,

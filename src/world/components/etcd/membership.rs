@@ -127,7 +127,16 @@ fn minor(version: Version) -> Version {
 
 impl Etcd {
     /// The group as this member knows it.
+    #[inline]
     pub(super) fn config(&self, member: usize) -> Config {
+        match self.configs.last() {
+            Some((index, newest)) if *index <= self.members[member].commit => *newest,
+            Some(_) | None => self.config_of_one_behind(member),
+        }
+    }
+
+    #[inline(never)]
+    fn config_of_one_behind(&self, member: usize) -> Config {
         let commit = self.members[member].committed(self.now);
         let known = self.configs.iter().rev().find(|(index, _)| *index <= commit);
         known.map_or_else(Config::default, |(_, config)| *config)

@@ -225,6 +225,11 @@ impl Etcd {
     pub fn step(&mut self, event: EtcdEvent, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         match event {
+            EtcdEvent::Campaign { member, alarm }
+                if self.alone == 0 && self.members[usize::from(member)].alarm != alarm =>
+            {
+                return;
+            }
             EtcdEvent::Campaign { member, alarm } => self.election_timeout(member.into(), alarm, ctx),
             EtcdEvent::Voted { member, term } => self.voted(member.into(), term, ctx),
             EtcdEvent::Asked { from, to, ask, term } => self.asked(from.into(), to.into(), ask, term, ctx),
@@ -268,19 +273,19 @@ impl Etcd {
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         self.accept(member.0 as usize, request, ctx);
-        if self.is_steady() {
-            return self.watch_leaders(ctx.now);
+        // No more has changed for others unless members that stand alone were brought up to now.
+        if self.alone != 0 {
+            self.announce(ctx);
         }
-        self.announce(ctx);
     }
 
-    /// Whether a write more, or its commit, changes nothing that others see but itself: every member runs and serves, or was
-    /// removed and has ended, no change of the group is under way, and nobody waits for the last request.
+    /// Whether a commit changes nothing that others see but itself: every member runs and serves, or has
+    /// ended, no change of the group is under way, and nobody waits for the last request.
     fn is_steady(&self) -> bool {
         let serves = |(member, me): (usize, &Member)| match me.process {
             Process::Up => self.shown.serving & (1 << member) != 0,
             Process::Draining | Process::Leaving => false,
-            Process::Down => me.removed,
+            Process::Down => true,
         };
         self.changing.is_none() && self.alone == 0 && self.members.iter().enumerate().all(serves)
     }
@@ -329,9 +334,10 @@ impl Etcd {
         (self.serving_now())(member)
     }
 
-    /// The same for each of them, worked out once.
+    /// The same for each of them.
     pub(crate) fn serving_now(&self) -> impl Fn(MasterId) -> bool + use<> {
-        let serving = self.serving();
+        let serving = self.shown.serving;
+        debug_assert_eq!(serving, self.serving(), "each change is announced");
         move |member| member.0 < Set::BITS && serving & (1 << member.0) != 0
     }
 

@@ -99,12 +99,18 @@ impl Etcd {
         self.arm_leader(from, ctx);
     }
 
+    /// What an entry takes to a member, onto its disk, and back.
+    #[inline]
+    fn delays(&mut self, leader: usize, to: usize, index: Index, ctx: &Ctx<'_>) -> [Span; 3] {
+        let me = &mut self.members[to];
+        let [there, fsync, back] = self.settings.entry(ctx, (leader, to), index, &mut me.ahead);
+        [there, fsync.max(me.stall), back]
+    }
+
     /// Sends one entry to a follower that has all before it.
     fn send(&mut self, leader: usize, to: usize, index: Index, sent: Time, ctx: &mut Ctx<'_>) {
         let term = self.members[leader].hard.term;
-        let there = self.settings.wire(ctx, leader, to, Leg::Append, index);
-        let fsync = self.fsync(ctx, to, Disk::Entry, index);
-        let back = self.settings.wire(ctx, to, leader, Leg::Ack, index);
+        let [there, fsync, back] = self.delays(leader, to, index, ctx);
         let Some(leading) = &mut self.members[leader].leading else { return };
         let stream = &mut leading.streams[to];
         let before = stream.acks.last().map_or(Time::ZERO, |ack| ack.at);
@@ -141,7 +147,7 @@ impl Etcd {
     pub(super) fn append(&mut self, leader: usize, origin: usize, ctx: &mut Ctx<'_>) -> (Index, Term) {
         let index = self.members[leader].log.last() + 1;
         let forward = self.settings.wire(ctx, origin, leader, Leg::Forward, index);
-        let fsync = self.fsync(ctx, leader, Disk::Entry, index);
+        let [_, fsync, _] = self.delays(leader, leader, index, ctx);
         let me = &mut self.members[leader];
         let term = me.hard.term;
         let mut arrives = ctx.now + forward;
@@ -176,6 +182,13 @@ impl Etcd {
         config.by_majority(held_from).unwrap_or(Time::NEVER).max(self.own_disk(leader, index))
     }
 
+    /// Whether that is no later than this.
+    pub(super) fn commits_by(&self, leader: usize, index: Index, deadline: Time) -> bool {
+        let armed = self.members[leader].leading.as_ref().and_then(|leading| leading.next_commit);
+        let at = armed.filter(|(next, _)| *next == index).map_or_else(|| self.commit_time(leader, index), |(_, at)| at);
+        at <= deadline
+    }
+
     /// When a leader's own disk lets it take note of this entry's commit. A raft loop that waits for its disk hands no
     /// commit on (etcd `server/etcdserver/raft.go`, `start`: `Save` stands between two `Ready`); with a disk that is not
     /// slow the majority's answers come later than that.
@@ -188,17 +201,18 @@ impl Etcd {
     pub(super) fn arm_commit(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
         let me = &self.members[leader];
         let Some(leading) = &me.leading else { return };
-        if self.eager || leading.commit_armed || me.commit >= me.log.last() {
+        if self.eager || leading.next_commit.is_some() || me.commit >= me.log.last() {
             return;
         }
-        let at = self.commit_time(leader, me.commit + 1);
+        let index = me.commit + 1;
+        let at = self.commit_time(leader, index);
         if at == Time::NEVER {
             return;
         }
         let event = EtcdEvent::Committed { member: leader as u8, alarm: leading.alarm };
         self.push_at(at, event, ctx);
         if let Some(leading) = &mut self.members[leader].leading {
-            leading.commit_armed = true;
+            leading.next_commit = Some((index, at));
         }
     }
 
@@ -208,10 +222,12 @@ impl Etcd {
         if leading.alarm != alarm {
             return;
         }
-        leading.commit_armed = false;
+        leading.next_commit = None;
         let mut matched = std::mem::take(&mut self.matched);
-        matched.clear();
-        matched.extend(leading.streams.iter().map(|stream| stream.matched_at(ctx.now)));
+        matched.resize(leading.streams.len(), 0);
+        for (matched, stream) in matched.iter_mut().zip(&leading.streams) {
+            *matched = stream.matched_at(ctx.now);
+        }
         matched[leader] = self.members[leader].log.durable(ctx.now);
         self.commit_matched(leader, &matched, ctx);
         self.matched = matched;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use super::worker::{Stage, Worker};
 use super::{KubeletEvent, KubeletNotice, Kubelets};
-use crate::base::{Name, Span, Time, Version};
+use crate::base::{IdSet, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{Ctx, Notice};
@@ -90,7 +90,7 @@ pub(super) struct Kubelet {
     pub(super) pods: Vec<PodId>,
     /// Pods whose image is being pulled (the first) or waits for its turn.
     pub(super) pulls: VecDeque<PodId>,
-    images: Vec<AppId>,
+    images: IdSet<AppId>,
     /// When its disk was last wiped.
     pub(super) wiped: Option<Time>,
     /// Its machine was told to stop: it takes no pods any more.
@@ -131,7 +131,7 @@ impl Kubelet {
             tick_due: false,
             pods: Vec::new(),
             pulls: VecDeque::new(),
-            images: Vec::new(),
+            images: IdSet::default(),
             wiped: None,
             leaving: false,
             hashes_since: Time::ZERO,
@@ -162,6 +162,7 @@ impl Kubelet {
         self.version = version;
     }
     /// What its version does. There is a kubelet for each machine that ever was: they do not keep it.
+    #[inline(always)]
     pub(super) fn behaviour(&self) -> Behaviour {
         Behaviour::of(self.version)
     }
@@ -199,13 +200,11 @@ impl Kubelet {
     }
     /// Whether an app's image is on the node.
     pub(super) fn has_image(&self, app: AppId) -> bool {
-        self.images.contains(&app)
+        self.images.contains(app)
     }
     /// An app's image stays on the node.
     pub(super) fn remember_image(&mut self, app: AppId) {
-        if !self.has_image(app) {
-            self.images.push(app);
-        }
+        self.images.set(app, true);
     }
     /// Tells one container's draws from another's of the same pod.
     pub(super) fn ordinal(&self, worker: &Worker) -> u64 {
@@ -307,7 +306,7 @@ impl Kubelets {
 
     /// The machine's disk is wiped: no image is left on it, and no local volume.
     pub fn wiped(&mut self, node: NodeId, now: Time) {
-        (self.nodes[node].images, self.nodes[node].wiped) = (Vec::new(), Some(now));
+        (self.nodes[node].images, self.nodes[node].wiped) = (IdSet::default(), Some(now));
         (self.nodes[node].network, self.nodes[node].configured) = (false, false);
     }
 

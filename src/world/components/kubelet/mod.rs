@@ -31,7 +31,8 @@ mod chaos;
 #[cfg(test)]
 mod tests;
 
-use crate::base::{Id, Name, Pages, Span, Time};
+use crate::base::room::push_short;
+use crate::base::{Id, IdVec, Name, Span, Time};
 use crate::world::ids::{ClientId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{Ctx, Notice, Outcome};
 use crate::world::messages::event::Event;
@@ -155,7 +156,7 @@ pub enum KubeletEvent {
 /// All kubelets.
 #[derive(Clone, Debug)]
 pub struct Kubelets {
-    nodes: Pages<NodeId, Kubelet>,
+    nodes: IdVec<NodeId, Kubelet>,
     workers: Workers,
     /// All hosts share processors: some app's requests notice when they are at work.
     share_processors: bool,
@@ -171,7 +172,7 @@ impl Kubelets {
     /// None yet.
     pub fn new() -> Kubelets {
         Kubelets {
-            nodes: Pages::new(),
+            nodes: IdVec::new(),
             workers: Workers::default(),
             share_processors: false,
             cni: false,
@@ -199,7 +200,7 @@ impl Kubelets {
         for pod in pods {
             let object = ctx.store.pods().now(*pod);
             self.nodes[node].remember_image(object.app);
-            self.nodes[node].pods.push(*pod);
+            push_short(&mut self.nodes[node].pods, *pod);
             self.workers.insert(*pod, Worker::long_running(node));
             self.workers.rest(*pod, &ctx.spec.apps[object.app], ctx.now);
         }
@@ -295,8 +296,12 @@ impl Kubelets {
         }
         let store = ctx.store;
         let known = &self.nodes[node].pods;
-        let others = store.pods_on(node).iter().filter(|pod| !known.contains(pod));
-        let is_news = |pod: &&PodId| !(self.workers.rests(**pod) && store.pods().is_steady(**pod, at));
+        let same = known.iter().zip(store.pods_on(node)).take_while(|(known, bound)| known == bound).count();
+        let others = store.pods_on(node)[same..].iter().filter(|pod| !known[same..].contains(pod));
+        let since = store.touched_on(node, at, store.revision());
+        let is_as_listed = |pod: PodId| since.as_ref().is_some_and(|since| !since.contains(&Touched::Pod(pod)));
+        let is_news =
+            |pod: &&PodId| !(self.workers.rests(**pod) && store.pods().is_steady(**pod) && is_as_listed(**pod));
         let news: Vec<PodId> = known.iter().filter(is_news).chain(others).copied().collect();
         for pod in &news {
             if let Some(object) = store.pods().at(*pod, at).filter(|object| object.node == Some(node)) {

@@ -5,6 +5,7 @@
 
 use super::worker::{Stage, Worker};
 use super::{KubeletEvent, KubeletNotice, Kubelets};
+use crate::base::room::push_short;
 use crate::world::ids::{NodeId, PodId, VolumeId};
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
@@ -18,7 +19,7 @@ impl Kubelets {
         let balancer = ctx.spec.apps[object.app].balancer.as_ref();
         let gated = balancer.is_some_and(|balancer| balancer.readiness_gate) && !object.ready;
         self.workers.insert(pod, Worker { gated, ..Worker::new(node, object, ctx.now) });
-        self.nodes[node].pods.push(pod);
+        push_short(&mut self.nodes[node].pods, pod);
         self.enter_for(pod, Stage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
     }
 
@@ -27,7 +28,7 @@ impl Kubelets {
         let mut worker = Worker::new(node, object, ctx.now);
         worker.deleting = true;
         self.workers.insert(pod, worker);
-        self.nodes[node].pods.push(pod);
+        push_short(&mut self.nodes[node].pods, pod);
         self.done(pod, ctx);
     }
 

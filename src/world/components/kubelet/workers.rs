@@ -5,7 +5,7 @@
 
 use super::probes::Probe;
 use super::worker::Worker;
-use crate::base::{Pages, Pool, Span, Time};
+use crate::base::{IdSet, IdVec, Pool, Span, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::spec::AppSpec;
 
@@ -13,9 +13,11 @@ use crate::world::spec::AppSpec;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Workers {
     /// Where each pod's worker is; see [`Place`].
-    places: Pages<PodId, u32>,
+    places: IdVec<PodId, u32>,
     busy: Pool<Worker>,
     resting: Pool<Resting>,
+    /// Whose worker rests: a kubelet that lists asks that of all its pods.
+    at_rest: IdSet<PodId>,
     /// Nobody rests. For tests: outcomes must be the same.
     restless: bool,
 }
@@ -60,22 +62,27 @@ impl Workers {
 
     /// Whether it has one that rests.
     pub(super) fn rests(&self, pod: PodId) -> bool {
-        matches!(self.place(pod), Place::Resting(_))
+        self.at_rest.contains(pod)
     }
 
     /// A pod's worker, to change.
+    #[inline]
     pub(super) fn get_mut(&mut self, pod: PodId) -> Option<&mut Worker> {
         let place = match self.place(pod) {
             Place::Nowhere => return None,
             Place::Busy(place) => place,
-            Place::Resting(place) => {
-                self.resting.free(place);
-                let place = self.busy.put(self.resting[place].worker());
-                self.places[pod] = place;
-                place
-            }
+            Place::Resting(place) => self.rouse(pod, place),
         };
         Some(&mut self.busy[place])
+    }
+
+    /// The worker that rests at this place is busy again; where.
+    #[inline(never)]
+    fn rouse(&mut self, pod: PodId, place: u32) -> u32 {
+        self.resting.free(place);
+        self.at_rest.set(pod, false);
+        self.places[pod] = self.busy.put(self.resting[place].worker());
+        self.places[pod]
     }
 
     /// Adds the worker of a pod that has none.
@@ -92,6 +99,7 @@ impl Workers {
             Place::Resting(place) => self.resting.free(place),
         }
         self.places[pod] = NOWHERE;
+        self.at_rest.set(pod, false);
     }
 
     /// A worker may have nothing more to do until something changes; its pod is of this app.
@@ -103,6 +111,7 @@ impl Workers {
         if let Some(resting) = Resting::of(&self.busy[place], app, now) {
             self.busy.free(place);
             self.places[pod] = RESTS | self.resting.put(resting);
+            self.at_rest.set(pod, true);
         }
     }
 

@@ -4,10 +4,11 @@
 //! in affinity until it is gone; topology spread no longer counts it (`podtopologyspread/common.go`).
 
 use super::classes::{Class, Classes};
+use super::order::Order;
 use super::record::{Machine, Record};
 use super::spots::Spots;
-use crate::base::{Id, IdVec, Pages};
-use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
+use crate::base::{Id, IdVec};
+use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::AppSpec;
 use crate::world::store::{NodeObject, Phase, PodObject};
@@ -50,40 +51,26 @@ impl Packed {
 #[derive(Clone, Debug)]
 pub(super) struct Cache {
     pub(super) nodes: Vec<Record>,
-    held: Pages<PodId, Packed>,
+    held: IdVec<PodId, Packed>,
     spots: IdVec<AppId, Spots>,
-    /// Nodes that exist, by zone.
-    zones: Vec<Vec<NodeId>>,
-    /// The same, zones taken in turn.
-    pub(super) order: Vec<NodeId>,
-    /// Nodes have come or gone since it was made.
-    outdated: bool,
+    pub(super) order: Order,
     classes: Classes,
-    /// Each node's place in the order.
-    places: Vec<u32>,
 }
 
 impl Cache {
-    /// Nothing heard yet.
-    pub(super) fn new(apps: &IdVec<AppId, AppSpec>) -> Cache {
+    /// Nothing heard yet, of a scheduler that gives tainted nodes this weight.
+    pub(super) fn new(apps: &IdVec<AppId, AppSpec>, taint_weight: i32) -> Cache {
         Cache {
             nodes: Vec::new(),
-            held: Pages::new(),
+            held: IdVec::new(),
             spots: apps.iter().map(|_| Spots::default()).collect(),
-            zones: Vec::new(),
-            order: Vec::new(),
-            outdated: false,
-            classes: Classes::new(apps),
-            places: Vec::new(),
+            order: Order::default(),
+            classes: Classes::new(apps, taint_weight),
         }
     }
     /// Where an app's pods stand.
     pub(super) fn spots(&self, app: AppId) -> &Spots {
         &self.spots[app]
-    }
-    /// How many zones there are, those that have lost all their nodes included.
-    pub(super) fn zones(&self) -> usize {
-        self.zones.len()
     }
     /// Where a pod stands, assumed or bound.
     pub(super) fn node_of(&self, pod: PodId) -> Option<NodeId> {
@@ -93,11 +80,12 @@ impl Cache {
     /// Takes in machines that are new.
     pub(super) fn learn(&mut self, machines: &IdVec<NodeId, Machine>) {
         let known = self.nodes.len();
-        self.nodes.extend(machines.iter().skip(known).map(|machine| Record::of(machine.zone)));
+        if known < machines.len() {
+            self.nodes.extend(machines.iter().skip(known).map(|machine| Record::of(machine.zone)));
+        }
     }
 
-    /// Takes a Node object into the cache; whether anything that matters to placement has changed. Once all are taken in,
-    /// [`Cache::reorder`] is due.
+    /// Takes a Node object into the cache; whether anything that matters to placement has changed.
     pub(super) fn absorb_node(&mut self, node: NodeId, object: &NodeObject, machines: &IdVec<NodeId, Machine>) -> bool {
         let record = &mut self.nodes[node.index()];
         let old = (record.exists, record.cordoned, record.tainted, record.avoided);
@@ -106,9 +94,11 @@ impl Cache {
         record.tainted = object.no_schedule || object.no_execute.is_some();
         record.avoided = object.prefer_no_schedule;
         let new = (record.exists, record.cordoned, record.tainted, record.avoided);
-        self.classes.node_changed(node);
+        if old != new {
+            self.classes.node_changed(node);
+        }
         if old.0 != new.0 {
-            self.relist(node, object.exists, machines[node].zone);
+            self.order.set(node, machines[node].zone, object.exists);
         }
         old != new
     }
@@ -160,7 +150,7 @@ impl Cache {
 
     /// Looks up what all nodes are to an app's pods now.
     pub(super) fn look(&mut self, app: AppId, asked: &AppSpec, machines: &IdVec<NodeId, Machine>) {
-        self.classes.look((app, asked), (&self.nodes, machines), (&self.order, &self.places));
+        self.classes.look((app, asked), &self.nodes, machines);
     }
     /// What all nodes were to an app's pods when that was last looked up.
     pub(super) fn class(&self, app: AppId) -> &Class {
@@ -196,39 +186,6 @@ impl Cache {
             record.pods += 1;
             spots.comes((node, record.zone), new.live);
             self.classes.node_changed(node);
-        }
-    }
-
-    /// A node comes, or goes.
-    fn relist(&mut self, node: NodeId, exists: bool, zone: ZoneId) {
-        if self.zones.len() <= zone.index() {
-            self.zones.resize(zone.index() + 1, Vec::new());
-        }
-        let nodes = &mut self.zones[zone.index()];
-        match nodes.binary_search(&node) {
-            Ok(at) if !exists => drop(nodes.remove(at)),
-            Err(at) if exists => nodes.insert(at, node),
-            Ok(_) | Err(_) => {}
-        }
-        self.outdated = true;
-    }
-
-    /// Follows the nodes that have come or gone, all at once: zones in turn, one node each, until all are listed. Source:
-    /// `node_tree.go` `list`.
-    pub(super) fn reorder(&mut self) {
-        if !std::mem::take(&mut self.outdated) {
-            return;
-        }
-        self.order.clear();
-        let longest = self.zones.iter().map(Vec::len).max().unwrap_or(0);
-        for turn in 0..longest {
-            self.order.extend(self.zones.iter().filter_map(|zone| zone.get(turn)));
-        }
-        self.classes.reordered();
-        self.places.clear();
-        self.places.resize(self.nodes.len(), u32::MAX);
-        for (place, node) in self.order.iter().enumerate() {
-            self.places[node.index()] = place as u32;
         }
     }
 }

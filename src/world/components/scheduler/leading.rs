@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::SchedulerEvent;
 use super::bound::Bound;
 use super::cache::Cache;
-use super::placing::{Placing, on_its_node, short_of_room};
+use super::filters::{on_its_node, short_of_room};
+use super::placing::Placing;
 use super::preemption;
 use super::queue::Queue;
 use super::record::{Machine, short_of};
@@ -56,8 +57,8 @@ impl Scheduler {
             incarnation,
             behaviour,
             cursor: Revision(0),
-            cache: Cache::new(apps),
-            placing: Placing::new(behaviour.taint_weight),
+            cache: Cache::new(apps, behaviour.taint_weight),
+            placing: Placing::default(),
             queue: Queue::new(behaviour.takes_backed_off),
             nominated: Vec::new(),
             pending: BTreeMap::new(),
@@ -74,7 +75,6 @@ impl Scheduler {
                 self.cache.absorb_node(node, object, machines);
             }
         }
-        self.cache.reorder();
         for pod in ctx.store.pods().ids() {
             if let Some(object) = ctx.store.pods().at(pod, at) {
                 self.cache.absorb_pod(pod, &object, ctx);
@@ -124,7 +124,6 @@ impl Scheduler {
                 | Touched::Volume(_) => {}
             }
         }
-        self.cache.reorder();
         if helps && queues {
             self.move_all(ctx);
         }

@@ -5,11 +5,14 @@
 mod bound;
 mod cache;
 mod classes;
+mod filters;
 mod leading;
+mod order;
 mod placing;
 mod preemption;
 mod queue;
 mod record;
+mod scores;
 mod spots;
 #[cfg(test)]
 mod tests;

@@ -2,17 +2,21 @@
 //!
 //! Source: `pkg/scheduler/core/generic_scheduler.go` (1.20), plugins under `pkg/scheduler/framework/plugins`.
 
+use std::ops::Range;
+
 use super::bound::Bound;
 use super::cache::Cache;
-use super::classes::{Class, SCORE_MAX, STRETCH};
-use super::record::{Machine, Record, short_of, suits_pool};
-use super::spots::Spots;
-use super::unschedulable::{Filter, Unschedulable};
+use super::classes::{Class, SCORE_MAX};
+use super::filters::Wish;
+use super::order::{Order, Stretch};
+use super::record::Machine;
+use super::unschedulable::Unschedulable;
+use crate::base::id_set::bit_of;
 use crate::base::{Id, IdVec, Name};
 use crate::world::ids::{AppId, NodeId, ZoneId};
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
-use crate::world::spec::{AppSpec, Spread};
+use crate::world::spec::Spread;
 
 /// Clusters below this are looked at whole; larger ones until at least as many nodes fit.
 /// Source: `minFeasibleNodesToFind`.
@@ -37,137 +41,43 @@ fn sample(nodes: usize) -> usize {
 }
 
 /// Room for one decision, kept between them so that none allocates.
-#[derive(Clone, Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Placing {
-    /// Weight of the score for nodes that are no better avoided.
-    taint_weight: i32,
     /// Where the next search begins, so that all nodes get their turn.
     start: usize,
-    /// The nodes that fit.
-    feasible: Vec<NodeId>,
-    /// For each of them, where it is found in `spread`, and what it scores but for spread.
-    scores: Vec<(u32, i32)>,
+    /// The nodes that fit; in the end the best of them.
+    feasible: Vec<Stretch>,
+    /// The best of those that spread scores alike, stretch by stretch.
+    candidates: Vec<Candidates>,
     /// By zone and live pods on the node: what spread scores there.
     spread: Vec<Spreading>,
+}
+
+impl Clone for Placing {
+    fn clone(&self) -> Placing {
+        Placing { start: self.start, ..Placing::default() }
+    }
+}
+
+/// Nodes that score the same.
+#[derive(Clone, Copy, Debug)]
+struct Candidates {
+    nodes: Stretch,
+    /// What that is but for spread, and where they are found in [`Placing::spread`].
+    score: i32,
+    spreading: usize,
 }
 
 /// Nodes of one zone with as many live pods of the app each: spread scores them alike.
 #[derive(Clone, Copy, Debug, Default)]
 struct Spreading {
-    /// The most that one of them scores but for spread, and how many do; none where none fits.
-    best: i32,
-    ties: u32,
+    /// Whether one of them fits.
+    fits: bool,
     cost: f64,
     score: i32,
 }
 
-impl Spreading {
-    fn fits(&self) -> bool {
-        self.ties > 0
-    }
-    fn total(&self) -> Option<i32> {
-        self.fits().then_some(self.best + self.score)
-    }
-}
-
-/// What the filters need to know beside the node itself.
-#[derive(Clone, Copy)]
-struct Wish<'a> {
-    app: &'a AppSpec,
-    /// Where the app's pods stand.
-    spots: &'a Spots,
-    /// Fewest live pods in a host, or zone, of the app's own pool.
-    fewest: u32,
-    /// Where its volume is.
-    volume: Bound,
-}
-
-impl<'a> Wish<'a> {
-    fn of(
-        (app, volume): (AppId, Bound),
-        cache: &'a Cache,
-        machines: &IdVec<NodeId, Machine>,
-        ctx: &'a Ctx<'_>,
-    ) -> Wish<'a> {
-        let (asked, spots) = (&ctx.spec.apps[app], cache.spots(app));
-        Wish { app: asked, spots, fewest: fewest(asked, spots, &cache.order, machines), volume }
-    }
-
-    /// Nothing but its pool and room for it is asked of a node.
-    fn is_plain(&self) -> bool {
-        let spread = matches!(self.app.spread, Spread::Default | Spread::None);
-        spread && !self.app.host_port && self.volume.is_free()
-    }
-
-    /// Why a node does not take the pod.
-    fn ruled_out(&self, node: NodeId, record: &Record, machine: &Machine) -> Option<Filter> {
-        let app = self.app;
-        if record.cordoned {
-            Some(Filter::Cordoned)
-        } else if record.tainted {
-            Some(Filter::Tainted)
-        } else if !suits_pool(app, machine) {
-            Some(Filter::Pool)
-        } else if let Some(elsewhere) = self.volume.rules_out(node, machine) {
-            Some(elsewhere)
-        } else if let Some(short) = short_of(app, record, machine) {
-            Some(short)
-        } else {
-            self.ruled_out_by_others(node, machine)
-        }
-    }
-
-    /// Why a node does not take the pod because of where others of its app stand.
-    fn ruled_out_by_others(&self, node: NodeId, machine: &Machine) -> Option<Filter> {
-        let (here, live) = self.spots.on(node);
-        if self.app.host_port && here > 0 {
-            return Some(Filter::Ports);
-        }
-        match self.app.spread {
-            Spread::Hosts(skew) if live + 1 > self.fewest + skew => Some(Filter::Spread),
-            Spread::Zones(skew) if self.spots.in_zone(machine.zone) + 1 > self.fewest + skew => Some(Filter::Spread),
-            Spread::OnePerHost if here > 0 => Some(Filter::AntiAffinity),
-            Spread::Together if here == 0 && !self.spots.is_empty() => Some(Filter::Affinity),
-            Spread::Hosts(_)
-            | Spread::Zones(_)
-            | Spread::OnePerHost
-            | Spread::Together
-            | Spread::Default
-            | Spread::None => None,
-        }
-    }
-
-    /// Why no node fits.
-    fn nowhere(&self, cache: &Cache, machines: &IdVec<NodeId, Machine>) -> Unschedulable {
-        let (nodes, volume) = (cache.order.len() as u32, self.volume.zone);
-        let mut why = Unschedulable { nodes, volume, ..Unschedulable::default() };
-        let refusal = |node: &NodeId| self.ruled_out(*node, &cache.nodes[node.index()], &machines[*node]);
-        cache.order.iter().filter_map(refusal).for_each(|filter| why.count(filter));
-        why
-    }
-}
-
-/// The smallest domain. Cordoned and tainted nodes form domains too (nodeTaintsPolicy Ignore, the default), masters that
-/// take no apps among them; nodes of pools that the app does not name do not.
-/// Source: `podtopologyspread/common.go` matchNodeInclusionPolicies.
-fn fewest(app: &AppSpec, spots: &Spots, order: &[NodeId], machines: &IdVec<NodeId, Machine>) -> u32 {
-    let ignores_taints = !app.spread_honours_taints && app.pool.is_none();
-    let is_domain = |machine: &Machine| suits_pool(app, machine) || ignores_taints && machine.is_seen_master;
-    let eligible = order.iter().filter(|node| is_domain(&machines[**node]));
-    let least = match app.spread {
-        Spread::Hosts(_) => eligible.map(|node| spots.on(*node).1).min(),
-        Spread::Zones(_) => eligible.map(|node| spots.in_zone(machines[*node].zone)).min(),
-        Spread::Default | Spread::None | Spread::Together | Spread::OnePerHost => None,
-    };
-    least.unwrap_or(0)
-}
-
 impl Placing {
-    /// Of a scheduler that gives tainted nodes this weight.
-    pub(super) const fn new(taint_weight: i32) -> Placing {
-        Placing { taint_weight, start: 0, feasible: Vec::new(), scores: Vec::new(), spread: Vec::new() }
-    }
-
     /// The node for a pod of this app, the `attempt`-th time it is asked for.
     pub(super) fn decide(
         &mut self,
@@ -178,105 +88,96 @@ impl Placing {
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
         cache.look(app, &ctx.spec.apps[app], machines);
-        let wish = Wish::of((app, volume), cache, machines, ctx);
-        self.filter(wish, cache.class(app), cache, machines);
-        if let [only] = self.feasible[..] {
-            return Ok(only);
-        }
-        self.score(wish, cache.class(app), &cache.nodes);
-        self.score_spread(wish);
-        let spread = &self.spread[..];
-        let best = spread.iter().filter_map(Spreading::total).max();
-        let ties: u32 = spread.iter().filter(|alike| alike.total() == best).map(|alike| alike.ties).sum();
-        let mut left = ctx.draw(Purpose::SchedulerTie, pod, attempt).below(ties.into()) + 1;
-        let is_picked = |(place, score): &(u32, i32)| {
-            left -= u64::from(Some(score + spread[*place as usize].score) == best);
-            left == 0
+        let (wish, class) = (Wish::of((app, volume), cache, machines, ctx), cache.class(app));
+        let (start, plain) = (self.start % cache.order.len().max(1), wish.is_plain());
+        let fits = |node: &NodeId| wish.ruled_out(*node, &cache.nodes[node.index()], &machines[*node]).is_none();
+        let fitting = |stretch: Stretch| {
+            let open = Stretch { bits: stretch.bits & class.scores(stretch.word).open(), ..stretch };
+            if plain { open.bits } else { open.nodes().filter(fits).map(|node| bit_of(node).1).sum() }
         };
-        let picked = self.scores.iter().position(is_picked);
-        picked.map(|place| self.feasible[place]).ok_or_else(|| wish.nowhere(cache, machines))
+        let feasible = self.filter(start, &cache.order, fitting);
+        self.score(wish, class, cache.order.zones());
+        self.score_spread(wish, feasible);
+        let total = |some: &Candidates| some.score + self.spread[some.spreading].score;
+        let best = self.candidates.iter().map(total).max();
+        self.candidates.retain(|some| Some(total(some)) == best);
+        self.feasible.clear();
+        self.feasible.extend(self.candidates.iter().map(|some| some.nodes));
+        let lot = |ties: usize| ctx.draw(Purpose::SchedulerTie, pod, attempt).below(ties as u64) as usize;
+        cache.order.pick(&mut self.feasible, start, lot).ok_or_else(|| wish.nowhere(cache, machines))
+    }
+
+    /// Finds the nodes that fit, of those that the search comes to: from `start` to the end of the order, and on from its
+    /// beginning. How many they are.
+    fn filter(&mut self, start: usize, order: &Order, fitting: impl Fn(Stretch) -> u64) -> usize {
+        self.feasible.clear();
+        let (enough, mut found) = (sample(order.len()), 0);
+        for mut places in [start..order.len(), 0..start] {
+            let mut step = 0;
+            while !places.is_empty() {
+                // As many places as nodes are missing never bring too many. More are a guess, for where few nodes fit.
+                let (missing, before) = (enough - found, self.feasible.len());
+                step = step.max(missing).min(places.len());
+                let more = self.pass(places.start..places.start + step, order, &fitting);
+                if more >= missing && step > missing {
+                    self.feasible.truncate(before);
+                    step /= 4;
+                    continue;
+                }
+                (found, places.start) = (found + more, places.start + step);
+                if found == enough {
+                    self.start = places.start % order.len();
+                    return found;
+                }
+                step = if more * 4 < missing { step * 2 } else { 0 };
+            }
+        }
+        found
+    }
+
+    /// Adds the nodes at these places that fit; how many they are.
+    fn pass(&mut self, places: Range<usize>, order: &Order, fitting: impl Fn(Stretch) -> u64) -> usize {
+        let mut found = 0;
+        order.stretches(places, |stretch| {
+            let fit = Stretch { bits: fitting(stretch), ..stretch };
+            if fit.bits != 0 {
+                found += fit.len();
+                self.feasible.push(fit);
+            }
+        });
+        found
     }
 
     /// What the nodes that fit score but for spread.
-    fn score(&mut self, wish: Wish<'_>, class: &Class, records: &[Record]) {
-        // Fewer PreferNoSchedule taints are better: `tainttoleration.go`, normalised in reverse.
-        let untainted = SCORE_MAX as i32 * self.taint_weight;
-        let (numbers, spread) = (wish.spots.numbers() as u32, &mut self.spread[..]);
-        self.scores.resize(self.feasible.len(), (0, 0));
-        for (node, scored) in self.feasible.iter().zip(&mut self.scores) {
-            let record = &records[node.index()];
-            let place = record.zone.0 * numbers + wish.spots.on(*node).1;
-            let score = class.score(*node) + i32::from(!record.avoided) * untainted;
-            *scored = (place, score);
-            let alike = &mut spread[place as usize];
-            if score >= alike.best {
-                (alike.best, alike.ties) = (score, if score == alike.best { alike.ties + 1 } else { 1 });
-            }
-        }
-    }
-
-    /// The nodes that fit, of those that the search comes to: from where the last
-    /// one ended to the end of the order, and on from its beginning.
-    fn filter(&mut self, wish: Wish<'_>, class: &Class, cache: &Cache, machines: &IdVec<NodeId, Machine>) {
-        self.feasible.clear();
+    fn score(&mut self, wish: Wish<'_>, class: &Class, zones: usize) {
+        let numbers = wish.spots.numbers();
+        self.candidates.clear();
         self.spread.clear();
-        self.spread.resize(cache.zones() * wish.spots.numbers(), Spreading::default());
-        let n = cache.order.len();
-        let (start, enough) = (self.start % n.max(1), sample(n));
-        for part in [(start, n), (0, start)] {
-            if let Some(last) = self.pass(part, enough, (wish, class), cache, machines) {
-                self.start = (last + 1) % n;
-                return;
-            }
+        self.spread.resize(zones * numbers, Spreading::default());
+        for stretch in &self.feasible {
+            wish.spots.part(stretch.word, stretch.bits, |alike, live| {
+                let spreading = stretch.zone.index() * numbers + live as usize;
+                let (score, bits) = class.scores(stretch.word).best(alike);
+                self.spread[spreading].fits = true;
+                self.candidates.push(Candidates { nodes: Stretch { bits, ..*stretch }, score, spreading });
+            });
         }
-    }
-
-    /// The same of one part of the order; the place of the node that made them enough.
-    fn pass(
-        &mut self,
-        (from, to): (usize, usize),
-        enough: usize,
-        (wish, class): (Wish<'_>, &Class),
-        cache: &Cache,
-        machines: &IdVec<NodeId, Machine>,
-    ) -> Option<usize> {
-        let plain = wish.is_plain();
-        let fits = |node: &&NodeId| wish.ruled_out(**node, &cache.nodes[node.index()], &machines[**node]).is_none();
-        let mut place = from;
-        while place < to {
-            // Open nodes side by side, or else closed ones, up to the end of the stretch.
-            let open = class.open(place / STRETCH) >> (place % STRETCH);
-            if open & 1 == 0 {
-                place += (open.trailing_zeros() as usize).min(STRETCH - place % STRETCH);
-                continue;
-            }
-            let end = to.min(place + (open.trailing_ones() as usize).min(enough - self.feasible.len()));
-            match plain {
-                true => self.feasible.extend_from_slice(&cache.order[place..end]),
-                false => self.feasible.extend(cache.order[place..end].iter().filter(fits)),
-            }
-            if self.feasible.len() == enough {
-                return Some(end - 1);
-            }
-            place = end;
-        }
-        None
     }
 
     /// Soft default spread: fewer pods of the app on the host and in the zone are better; each count weighs by the
     /// logarithm of how many domains there are. An app with constraints of its own, or none by wish, has no default ones.
     /// Source: `podtopologyspread/scoring.go`.
-    fn score_spread(&mut self, wish: Wish<'_>) {
+    fn score_spread(&mut self, wish: Wish<'_>, feasible: usize) {
         match wish.app.spread {
             Spread::None | Spread::Hosts(_) | Spread::Zones(_) => return,
             Spread::Default | Spread::OnePerHost | Spread::Together => {}
         }
         let numbers = wish.spots.numbers();
-        let zones = self.spread.chunks(numbers).filter(|zone| zone.iter().any(Spreading::fits)).count();
-        let host_weight = libm::log(self.feasible.len() as f64 + 2.0);
+        let zones = self.spread.chunks(numbers).filter(|zone| zone.iter().any(|place| place.fits)).count();
+        let host_weight = libm::log(feasible as f64 + 2.0);
         let zone_weight = libm::log(zones as f64 + 2.0);
         let (mut least, mut most) = (f64::MAX, 0.0_f64);
-        for (at, place) in self.spread.iter_mut().enumerate().filter(|(_, place)| place.fits()) {
+        for (at, place) in self.spread.iter_mut().enumerate().filter(|(_, place)| place.fits) {
             let cost = (at % numbers) as f64 * host_weight
                 + f64::from(HOST_SKEW - 1)
                 + f64::from(wish.spots.in_zone(ZoneId::from_index(at / numbers))) * zone_weight
@@ -284,49 +185,9 @@ impl Placing {
             place.cost = libm::floor(cost + 0.5);
             (least, most) = (least.min(place.cost), most.max(place.cost));
         }
-        for place in self.spread.iter_mut().filter(|place| place.fits()) {
+        for place in self.spread.iter_mut().filter(|place| place.fits) {
             let share = SCORE_MAX as f64 * (most + least - place.cost) / most;
             place.score = SPREAD_WEIGHT * if most > 0.0 { share as i32 } else { SCORE_MAX as i32 };
-        }
-    }
-}
-
-/// The nodes, in the order of the search, that lack nothing but room for a pod of this app.
-pub(super) fn short_of_room(
-    what: (AppId, Bound),
-    (cache, machines): (&Cache, &IdVec<NodeId, Machine>),
-    ctx: &Ctx<'_>,
-) -> Vec<NodeId> {
-    let wish = Wish::of(what, cache, machines, ctx);
-    let suits = |node: &NodeId| {
-        let empty = Record { cpu: 0, memory: 0, pods: 0, ..cache.nodes[node.index()] };
-        wish.ruled_out(*node, &empty, &machines[*node]).is_none()
-    };
-    cache.order.iter().copied().filter(suits).collect()
-}
-
-/// A DaemonSet's pod: its node affinity leaves one node, whose cordon and taints it tolerates.
-/// Source: `pkg/controller/daemon/util/daemonset_util.go` `ReplaceDaemonSetPodNodeNameNodeAffinity`,
-/// `AddOrUpdateDaemonPodTolerations`.
-pub(super) fn on_its_node(
-    app: AppId,
-    node: NodeId,
-    (cache, machines): (&Cache, &IdVec<NodeId, Machine>),
-    ctx: &Ctx<'_>,
-) -> Result<NodeId, Unschedulable> {
-    let asked = &ctx.spec.apps[app];
-    let mut why = Unschedulable { nodes: cache.order.len() as u32, ..Unschedulable::default() };
-    (1..why.nodes).for_each(|_| why.count(Filter::Pool));
-    let here = cache.spots(app).on(node).0 > 0;
-    let refused = match cache.nodes.get(node.index()).filter(|record| record.exists) {
-        None => Some(Filter::Pool),
-        Some(record) => short_of(asked, record, &machines[node]).or((asked.host_port && here).then_some(Filter::Ports)),
-    };
-    match refused {
-        None => Ok(node),
-        Some(filter) => {
-            why.count(filter);
-            Err(why)
         }
     }
 }

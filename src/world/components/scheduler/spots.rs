@@ -1,18 +1,18 @@
 //! Where an app's pods stand, as the scheduler counts them: by node and by zone.
 
 use crate::base::Id;
+use crate::base::id_set::{WORD, bit_of};
 use crate::world::ids::{NodeId, ZoneId};
 
-/// Marks of two bits in a word.
-const MARKS: usize = u64::BITS as usize / 2;
 /// What the first three marks stand for: all pods on the node, and those not terminating.
 const FEW: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
 
 /// An app's pods by where they stand.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Spots {
-    /// Each node's place in [`FEW`]: a decision asks for hundreds of nodes, and most have one pod of an app or none.
-    marks: Vec<u64>,
+    /// Each node's place in [`FEW`], its low bit and its high one, 64 nodes at a time: a decision asks for hundreds of nodes,
+    /// and most have one pod of an app or none.
+    marks: Vec<[u64; 2]>,
     /// The nodes whose mark lies beyond, in order.
     several: Vec<(NodeId, (u32, u32))>,
     /// Pods on all nodes.
@@ -31,9 +31,30 @@ impl Spots {
     /// The pods on a node: all of them, and those not terminating.
     #[inline]
     pub(super) fn on(&self, node: NodeId) -> (u32, u32) {
-        let word = self.marks.get(node.index() / MARKS).copied().unwrap_or(0);
-        let mark = (word >> (node.index() % MARKS * 2)) & 3;
-        FEW.get(mark as usize).copied().unwrap_or_else(|| self.several_on(node))
+        let (word, bit) = bit_of(node);
+        let [low, high] = self.marks.get(word).copied().unwrap_or_default().map(|bits| usize::from(bits & bit != 0));
+        FEW.get(low + 2 * high).copied().unwrap_or_else(|| self.several_on(node))
+    }
+    /// Parts these nodes of a word by how many pods they have that do not terminate, and tells each part with that number.
+    #[inline]
+    pub(super) fn part(&self, word: usize, nodes: u64, mut tell: impl FnMut(u64, u32)) {
+        let [low, high] = self.marks.get(word).copied().unwrap_or_default();
+        if nodes & !low != 0 {
+            tell(nodes & !low, 0);
+        }
+        if nodes & low & !high != 0 {
+            tell(nodes & low & !high, 1);
+        }
+        if nodes & low & high != 0 {
+            let first = self.several.partition_point(|(node, _)| node.index() < word * WORD);
+            let several = &self.several[first..first + (low & high).count_ones() as usize];
+            for alike in several.chunk_by(|(_, (_, one)), (_, (_, other))| one == other) {
+                let part = nodes & alike.iter().map(|(node, _)| bit_of(*node).1).sum::<u64>();
+                if part != 0 {
+                    tell(part, alike[0].1.1);
+                }
+            }
+        }
     }
     #[inline(never)]
     fn several_on(&self, node: NodeId) -> (u32, u32) {
@@ -66,14 +87,17 @@ impl Spots {
         let before = self.on(node);
         let here = (before.0.saturating_add_signed(total), before.1.saturating_add_signed(live));
         let mark = FEW.iter().position(|few| *few == here);
-        match (self.place(node), mark) {
-            (Ok(place), Some(_)) => drop(self.several.remove(place)),
-            (Ok(place), None) => self.several[place].1 = here,
-            (Err(place), None) => self.several.insert(place, (node, here)),
-            (Err(_), Some(_)) => {}
+        if mark.is_none() || !FEW.contains(&before) {
+            match (self.place(node), mark) {
+                (Ok(place), Some(_)) => drop(self.several.remove(place)),
+                (Ok(place), None) => self.several[place].1 = here,
+                (Err(place), _) => self.several.insert(place, (node, here)),
+            }
         }
-        let (word, shift) = (grown(&mut self.marks, node.index() / MARKS), node.index() % MARKS * 2);
-        *word = *word & !(3 << shift) | (mark.unwrap_or(FEW.len()) as u64) << shift;
+        let (word, bit) = bit_of(node);
+        for (digit, bits) in grown(&mut self.marks, word).iter_mut().enumerate() {
+            *bits = if mark.unwrap_or(FEW.len()) >> digit & 1 == 1 { *bits | bit } else { *bits & !bit };
+        }
         let in_zone = grown(&mut self.in_zone, zone.index());
         *in_zone = in_zone.saturating_add_signed(live);
         self.total = self.total.saturating_add_signed(total);

@@ -1,0 +1,103 @@
+//! Sets of dense ids, a bit each: they stay in the cache where the tables that they sum up do not, and answer for 64 ids at
+//! a time.
+
+use std::marker::PhantomData;
+
+use super::Id;
+
+/// Ids of a word.
+pub(crate) const WORD: usize = u64::BITS as usize;
+
+/// A set of `I`.
+#[derive(Clone, Debug)]
+pub(crate) struct IdSet<I> {
+    /// A small cluster needs no more than this word, and a proof copies it for each fault.
+    first: u64,
+    others: Vec<u64>,
+    id: PhantomData<fn(I)>,
+}
+
+/// The word that an id belongs to, and its bit there.
+pub(crate) fn bit_of(id: impl Id) -> (usize, u64) {
+    (id.index() / WORD, 1 << (id.index() % WORD))
+}
+
+/// The ids that these bits of a word stand for, in order.
+pub(crate) fn ids_of<I: Id>(word: usize, mut bits: u64) -> impl Iterator<Item = I> {
+    std::iter::from_fn(move || {
+        let first = bits.trailing_zeros() as usize;
+        bits &= bits.checked_sub(1)?;
+        Some(I::from_index(word * WORD + first))
+    })
+}
+
+impl<I: Id> IdSet<I> {
+    #[inline]
+    pub(crate) fn contains(&self, id: I) -> bool {
+        let (word, bit) = bit_of(id);
+        self.word(word) & bit != 0
+    }
+
+    /// Puts an id in, or takes it out.
+    #[inline]
+    pub(crate) fn set(&mut self, id: I, inside: bool) {
+        let (word, bit) = bit_of(id);
+        if self.others.len() < word {
+            self.others.resize(word, 0);
+        }
+        let bits = self.others.get_mut(word.wrapping_sub(1)).unwrap_or(&mut self.first);
+        *bits = if inside { *bits | bit } else { *bits & !bit };
+    }
+
+    /// Those of a word, as bits.
+    #[inline]
+    pub(crate) fn word(&self, word: usize) -> u64 {
+        word.checked_sub(1).map_or(self.first, |other| self.others.get(other).copied().unwrap_or(0))
+    }
+
+    /// How many words may have any.
+    pub(crate) fn words(&self) -> usize {
+        1 + self.others.len()
+    }
+
+    pub(crate) fn count(&self) -> u32 {
+        (0..self.words()).map(|word| self.word(word).count_ones()).sum()
+    }
+
+    /// All, in order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = I> {
+        let (mut word, mut bits) = (0, self.first);
+        std::iter::from_fn(move || {
+            while bits == 0 {
+                bits = *self.others.get(word)?;
+                word += 1;
+            }
+            let next = ids_of(word, bits).next();
+            bits &= bits - 1;
+            next
+        })
+    }
+}
+
+impl<I> Default for IdSet<I> {
+    fn default() -> Self {
+        IdSet { first: 0, others: Vec::new(), id: PhantomData }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    crate::ids! { Thing }
+
+    #[test]
+    fn it_has_what_was_put_in_and_not_taken_out() {
+        let mut set = IdSet::default();
+        for (id, inside) in [(200, true), (63, true), (64, true), (0, true), (64, false), (999, false)] {
+            set.set(Thing(id), inside);
+        }
+        assert_eq!(set.iter().collect::<Vec<_>>(), [0, 63, 200].map(Thing));
+        assert!(set.count() == 3 && set.contains(Thing(63)) && !set.contains(Thing(64)) && !set.contains(Thing(5_000)));
+    }
+}

@@ -1,0 +1,192 @@
+//! The order in which nodes are searched: zones in turn, one node each, until all are listed.
+//!
+//! Source: `pkg/scheduler/internal/cache/node_tree.go`, `list`. Within a zone nodes stand by their ids, so that a part of the
+//! order is a range of ids in each zone, and is gone through 64 ids at a time.
+
+use std::cmp::Ordering;
+use std::ops::Range;
+
+use crate::base::id_set::{bit_of, ids_of};
+use crate::base::{IdSet, IdVec};
+use crate::world::ids::{NodeId, ZoneId};
+
+/// The nodes that exist.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Order {
+    zones: IdVec<ZoneId, Zone>,
+    len: usize,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Zone {
+    /// By their turn.
+    nodes: Vec<NodeId>,
+    set: IdSet<NodeId>,
+}
+
+/// Nodes of one zone, as bits of a word of ids.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stretch {
+    pub(super) zone: ZoneId,
+    pub(super) word: usize,
+    pub(super) bits: u64,
+}
+
+impl Stretch {
+    pub(super) fn nodes(self) -> impl Iterator<Item = NodeId> {
+        ids_of(self.word, self.bits)
+    }
+    pub(super) const fn len(self) -> usize {
+        self.bits.count_ones() as usize
+    }
+}
+
+impl Order {
+    pub(super) const fn len(&self) -> usize {
+        self.len
+    }
+
+    /// How many zones there are, those that have lost all their nodes included.
+    pub(super) fn zones(&self) -> usize {
+        self.zones.len()
+    }
+
+    /// A node comes, or goes.
+    pub(super) fn set(&mut self, node: NodeId, zone: ZoneId, exists: bool) {
+        let Zone { nodes, set } = self.zones.entry(zone, Zone::default());
+        set.set(node, exists);
+        match nodes.binary_search(&node) {
+            Ok(turn) if !exists => drop(nodes.remove(turn)),
+            Err(turn) if exists => nodes.insert(turn, node),
+            Ok(_) | Err(_) => {}
+        }
+        self.len = self.sizes().sum();
+    }
+
+    /// All nodes, one by one.
+    pub(super) fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        let turns = 0..self.sizes().max().unwrap_or(0);
+        turns.flat_map(|turn| self.zones.iter().filter_map(move |zone| zone.nodes.get(turn).copied()))
+    }
+
+    /// Tells the nodes at these places: zone by zone, each in its order.
+    #[inline]
+    pub(super) fn stretches(&self, places: Range<usize>, mut tell: impl FnMut(Stretch)) {
+        let (from, to) = (self.turn_at(places.start), self.turn_at(places.end));
+        for (zone, Zone { nodes, set }) in self.zones.entries() {
+            let before = |(turn, next): (usize, ZoneId)| nodes.len().min(turn + usize::from(zone < next));
+            let nodes = &nodes[before(from)..before(to)];
+            let Some((first, last)) = nodes.first().zip(nodes.last()) else { continue };
+            let ((first, low), (last, high)) = (bit_of(*first), bit_of(*last));
+            for word in first..last + 1 {
+                let below = if word == first { low - 1 } else { 0 };
+                let above = if word == last { !(high | (high - 1)) } else { 0 };
+                tell(Stretch { zone, word, bits: set.word(word) & !below & !above });
+            }
+        }
+    }
+
+    /// Whose turn a place is: which node of which zone.
+    fn turn_at(&self, place: usize) -> (usize, ZoneId) {
+        if place == 0 || place >= self.len {
+            return (place, ZoneId(0));
+        }
+        let (mut turn, mut left) = (0, place);
+        loop {
+            // As long as no zone runs out of nodes, each round is as long as this one.
+            let longer = self.sizes().filter(|size| *size > turn);
+            let (round, until) = longer.fold((0, usize::MAX), |(round, until), size| (round + 1, until.min(size)));
+            if left < round * (until - turn) {
+                let mut zones = self.zones.ids().filter(|zone| self.zones[*zone].nodes.len() > turn);
+                return (turn + left / round, zones.nth(left % round).unwrap_or(ZoneId(0)));
+            }
+            (turn, left) = (until, left - round * (until - turn));
+        }
+    }
+
+    /// The one of these nodes that a search from `start` comes to after so many others; `lot` says that of their number.
+    pub(super) fn pick(
+        &self,
+        among: &mut Vec<Stretch>,
+        start: usize,
+        lot: impl FnOnce(usize) -> usize,
+    ) -> Option<NodeId> {
+        let count = |among: &[Stretch], turn| -> usize {
+            among
+                .iter()
+                .map(|some| self.before(*some, turn))
+                .filter(|bits| *bits != 0)
+                .map(|bits| bits.count_ones() as usize)
+                .sum()
+        };
+        let all: usize = among.iter().map(|some| some.len()).sum();
+        let mut left = if all > 1 { (count(among, self.turn_at(start)) + lot(all)) % all } else { 0 };
+        while among.len() > 1 {
+            // They are parted at some node in their middle, and only one side is kept.
+            let half = among.len() / 2;
+            let middle = among[half];
+            let node = middle.nodes().nth(middle.len() / 2)?;
+            let turn = (self.zones[middle.zone].nodes.partition_point(|other| *other < node), middle.zone);
+            among[half].bits ^= bit_of(node).1;
+            let before = count(among, turn);
+            if left == before {
+                return Some(node);
+            }
+            let is_before = left < before;
+            among.retain_mut(|some| {
+                some.bits = self.before(*some, turn) ^ if is_before { 0 } else { some.bits };
+                some.bits != 0
+            });
+            left -= if is_before { 0 } else { before + 1 };
+        }
+        among.first()?.nodes().nth(left)
+    }
+
+    /// Those of a stretch that come before this turn, as bits.
+    #[inline]
+    fn before(&self, some: Stretch, (turn, next): (usize, ZoneId)) -> u64 {
+        let Some(first) = self.zones[some.zone].nodes.get(turn + usize::from(some.zone < next)) else {
+            return some.bits;
+        };
+        let (word, bit) = bit_of(*first);
+        match some.word.cmp(&word) {
+            Ordering::Less => some.bits,
+            Ordering::Equal => some.bits & (bit - 1),
+            Ordering::Greater => 0,
+        }
+    }
+
+    fn sizes(&self) -> impl Iterator<Item = usize> {
+        self.zones.iter().map(|zone| zone.nodes.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn stretches_are_the_nodes_at_their_places_and_lots_go_by_the_search(
+            zones in prop::collection::vec(prop::option::of(prop_oneof![0..5_u32, Just(2)]), 0..300),
+            ends: [prop::sample::Index; 3],
+        ) {
+            let mut order = Order::default();
+            for (node, zone) in (0..).zip(zones) {
+                order.set(NodeId(node), ZoneId(zone.unwrap_or(1)), true);
+                order.set(NodeId(node), ZoneId(zone.unwrap_or(1)), zone.is_some());
+            }
+            let [one, other, start] = ends.map(|end| end.index(order.len() + 1));
+            let (places, mut found) = (one.min(other)..one.max(other), Vec::new());
+            order.stretches(places.clone(), |some| found.extend((some.bits != 0).then_some(some)));
+            let picked: Option<Vec<_>> = (0..places.len()).map(|lot| order.pick(&mut found.clone(), start, |_| lot)).collect();
+            let mut searched: Vec<_> = order.nodes().enumerate().collect();
+            searched.rotate_left(start);
+            searched.retain(|(place, _)| places.contains(place));
+            prop_assert_eq!(found.iter().map(|some| some.len()).sum::<usize>(), places.len());
+            prop_assert_eq!(picked, Some(searched.into_iter().map(|(_, node)| node).collect()));
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The scores of 64 nodes, digit by digit: the best of any of them are found in a step for each digit.
+//!
+//! After the bit-sliced index of O'Neil and Quass, "Improved query performance with variant indexes", SIGMOD 1997.
+
+/// Binary digits of a score: two plugins for resources, and that for taints three times, of 100 each.
+const DIGITS: usize = 9;
+
+/// What 64 nodes score; each is named by a bit.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Scores {
+    /// Those that have a score: the others take no such pod.
+    open: u64,
+    digits: [u64; DIGITS],
+}
+
+impl Scores {
+    pub(super) const fn open(&self) -> u64 {
+        self.open
+    }
+
+    pub(super) fn get(&self, node: u64) -> Option<i32> {
+        (self.open & node != 0).then(|| self.best(node).0)
+    }
+
+    pub(super) fn set(&mut self, node: u64, score: Option<i32>) {
+        debug_assert!(score.is_none_or(|score| score >> DIGITS == 0), "a score has no more digits");
+        let with = |nodes: u64, inside: bool| nodes & !node | (node * u64::from(inside));
+        self.open = with(self.open, score.is_some());
+        for (place, digit) in self.digits.iter_mut().enumerate() {
+            *digit = with(*digit, score.unwrap_or(0) >> place & 1 == 1);
+        }
+    }
+
+    /// The highest score among these open nodes, and those that have it.
+    #[inline]
+    pub(super) fn best(&self, nodes: u64) -> (i32, u64) {
+        self.digits.iter().rev().fold((0, nodes), |(score, nodes), digit| {
+            let ahead = nodes & digit;
+            (2 * score + i32::from(ahead != 0), std::hint::select_unpredictable(ahead != 0, ahead, nodes))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn the_best_are_those_that_a_look_at_each_finds(
+            given in prop::collection::vec((0..64_usize, prop::option::of(prop_oneof![0..=500, 499..=500])), 1..200),
+            asked: u64,
+        ) {
+            let (mut scores, mut plain) = (Scores::default(), [None; 64]);
+            for (node, score) in given {
+                scores.set(1 << node, score);
+                plain[node] = score;
+            }
+            let among = || (0..64).filter(|node| asked >> node & 1 == 1);
+            let best = among().filter_map(|node| plain[node]).max().unwrap_or(0);
+            let ties = among().filter(|node| plain[*node] == Some(best)).map(|node| 1 << node).sum();
+            prop_assert_eq!(scores.best(asked & scores.open()), (best, ties));
+        }
+    }
+}
