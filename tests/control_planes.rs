@@ -255,3 +255,13 @@ fn a_tool_whose_connection_was_refused_dials_again_at_its_next_look() {
     let outcome = common::run(&load("flaws/masters-without-surge-repaired", None, &[]), 23);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
 }
+
+#[test]
+fn a_tool_that_died_with_a_master_out_of_etcd_takes_that_one_away_when_it_is_back() {
+    for master in 1..=3 {
+        let crash = format!("fault=[{{ kind = \"orchestrator-crash\", at = \"master-{master}:gate\" }}]");
+        let outcome = finished(&load("kcp-surge", Some("eks-managed"), &[&crash]), 1).outcome;
+        assert_eq!(outcome.never_struck, [""; 0]);
+        assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
+    }
+}

@@ -31,11 +31,15 @@ fn a_certificate_of_an_older_model_is_asked_anew() {
 #[test]
 fn certificates_of_each_later_release_are_asked_anew_and_hold() {
     let home = tempfile::tempdir().expect("there is room");
-    for (file, verdict) in [("fail-fast.json", "three-masters is refuted"), ("pairs.json", "three-workers holds")] {
+    for (file, model, verdict) in [
+        ("fail-fast.json", 5, "three-masters is refuted"),
+        ("pairs.json", 5, "three-workers holds"),
+        ("dead-tool.json", 6, "kcp-surge holds"),
+    ] {
         let (code, said) = ran(home.path(), &["verify", &released(file).to_string_lossy()]);
         let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(code == Some(0) && said.contains(verdict), "{said}");
-        assert!(said.contains("made with version 5 of the model, which version "), "{said}");
+        assert!(said.contains(&format!("made with version {model} of the model, which version ")), "{said}");
     }
 }
 

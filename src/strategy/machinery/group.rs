@@ -40,7 +40,7 @@ pub(super) struct GroupRun {
     pending: VecDeque<NodeId>,
     /// Why it goes back, once it does.
     goes_back: String,
-    /// Machines that an earlier run brought past their transition, and the step that is next.
+    /// Machines that an earlier run brought past their transition or out of etcd, and the step that is next.
     half_way: Vec<(NodeId, usize)>,
     running: Vec<UnitRun>,
     /// When the first unit began.

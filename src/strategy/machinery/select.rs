@@ -10,8 +10,8 @@ use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{Instance, Reported};
 
-/// Machines whose turn comes, in order, and those of them that an earlier run has brought past their transition, with
-/// the step that is next for them.
+/// Machines whose turn comes, in order, and those of them that an earlier run has brought past their transition or out of
+/// etcd, with the step that is next for them.
 pub(super) struct Selected {
     pub(super) nodes: Vec<NodeId>,
     pub(super) half_way: Vec<(NodeId, usize)>,
@@ -41,9 +41,13 @@ pub(super) fn select(group: Group, stage: &Stage, start: Time, turn: &Turn<'_, '
         nodes.truncate(amount.of(machines.len()).max(1));
     }
     let next = after_transition(&stage.steps);
-    let half_way: Vec<(NodeId, usize)> = next.map_or_else(Vec::new, |next| {
+    let mut half_way: Vec<(NodeId, usize)> = next.map_or_else(Vec::new, |next| {
         finished.into_iter().filter(|node| cordoned(*node)).map(|node| (node, next)).collect()
     });
+    // Without its member a master is never healthy again, and any gate before that step would wait for it.
+    if let Some(removal) = stage.steps.iter().position(|step| *step == Step::RemoveMember) {
+        half_way.extend(nodes.extract_if(.., |node| has_left_etcd(*node, seen)).map(|node| (node, removal + 1)));
+    }
     nodes.splice(0..0, half_way.iter().map(|(node, _)| *node));
     Selected { nodes, half_way, size: machines.len() }
 }
@@ -56,6 +60,11 @@ pub(super) fn sent_away(turn: &Turn<'_, '_>) -> Vec<NodeId> {
     let mut away: Vec<NodeId> = turn.orders.commands.iter().filter_map(|(_, command)| away(command)).collect();
     away.sort_unstable();
     away
+}
+
+/// Whether this is a master that has no member.
+pub(super) fn has_left_etcd(node: NodeId, seen: &Reported<'_>) -> bool {
+    seen.instance(node).master.is_some_and(|master| seen.members.standing(master).is_none())
 }
 
 fn is_same_minor(machine: &Instance, seen: &Reported<'_>) -> bool {

@@ -5,6 +5,7 @@ use super::condition::{Subject, free_slot, launched};
 use super::draining::DrainRun;
 use super::gate::GateRun;
 use super::plan::{Action, Class, Drain, Gate, OnError, Stage, Step, Transition};
+use super::select::has_left_etcd;
 use super::swap::SwapRun;
 use crate::base::{Name, Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
@@ -280,6 +281,10 @@ impl UnitRun {
                 Some(Doing::Swap(SwapRun::begin(plan, master, turn)))
             }
             Step::Transition(how) => {
+                if *how == Transition::Replace && self.successor.is_none() && has_left_etcd(current, turn.seen) {
+                    // An earlier run of the plan has launched it.
+                    self.successor = crew.left_over.pop().map(Machine::Here);
+                }
                 self.transition(*how, current, turn);
                 None
             }
