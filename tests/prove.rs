@@ -473,6 +473,15 @@ fn fail_fast_ends_with_the_first_batch_that_refutes_and_its_certificate_holds() 
 }
 
 #[test]
+fn fail_fast_tries_the_worst_kinds_first_and_leaves_out_none() {
+    let ask = Ask { seeds: 1, ..asked(1, &["etcd-slow-disk", "node-flapping"], &["etcd-quorum"]) };
+    let hurried = |plan| proved_in(&plan, &ask, Manner { fail_fast: true, ..Manner::default() }).stages.remove(1).tally;
+    assert_eq!(hurried(masters(3, "")).by_kind.keys().collect::<Vec<_>>(), ["node-flapping"]);
+    let (hurried, whole) = (hurried(masters(5, "")), proved(&masters(5, ""), &ask).stages.remove(1).tally);
+    assert_eq!((hurried.refuted, hurried.by_kind, hurried.events), (0, whole.by_kind, whole.events));
+}
+
+#[test]
 fn a_counterexample_is_shown_as_it_is_when_the_time_ends_while_it_is_made_smaller() {
     let (plan, ask) = (masters(3, "[[node_pool]]\nname = \"w\"\ncount = 1\n"), asked(1, &["core"], &["etcd-quorum"]));
     let stop = AtomicBool::new(false);

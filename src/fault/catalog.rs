@@ -4,6 +4,18 @@ pub use super::entry::{FaultEntry, FaultSet, Lasting};
 use super::{api, cloud, elected, etcd, kubelet, machine, pods, services, tool};
 use crate::config::nearest;
 
+/// The kinds that refute most. Counted with the default kinds over 17 plans that hold without a fault, most of them from
+/// `scenarios/strategies`: these did in 5 to 20 % of their runs, the next one in 2 %, all others in under 1 %.
+pub(crate) static WORST: [&FaultEntry; 7] = [
+    &pods::POD_DELETE,
+    &machine::NODE_POWER_OFF,
+    &machine::NODE_LINK_CUT,
+    &etcd::MEMBER_STOP,
+    &machine::NODE_FLAPPING,
+    &pods::SANDBOX_CRASH,
+    &pods::MEMORY_KILL,
+];
+
 /// All kinds, in the order of the manual.
 pub static CATALOG: &[&FaultEntry] = &[
     &machine::NODE_POWER_OFF,

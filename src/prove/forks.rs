@@ -8,6 +8,7 @@ use super::batch::{Failed, caught};
 use super::instants::{BESIDE, Instants};
 use super::placement::Aimed;
 use super::quiet_day::QuietDays;
+use super::worst::Round;
 use crate::base::{Span, Time};
 use crate::fault::{FaultSpec, Trigger};
 use crate::scenario::Scenario;
@@ -122,6 +123,8 @@ enum Due {
 pub(super) struct Forks<'a> {
     ground: &'a Ground<'a>,
     classes: Classes,
+    /// Whether each fault is of this round.
+    taken: Vec<bool>,
     run: Simulation,
     /// Moments that are known and have not come, by their time and by when their alarm is set.
     due: BTreeMap<(Time, u64), Vec<Due>>,
@@ -134,13 +137,14 @@ pub(super) struct Forks<'a> {
 }
 
 impl<'a> Forks<'a> {
-    pub(super) fn new(ground: &'a Ground<'a>, reach: Reach) -> Result<Forks<'a>, Failed> {
+    pub(super) fn new(ground: &'a Ground<'a>, reach: Reach, round: Round) -> Result<Forks<'a>, Failed> {
         let mut run = caught(ground.seed, Vec::new, || Simulation::new(ground.plan, ground.seed, false))?;
         let classes = Classes::new(reach, ground.aimed, &ground.plan.spec, ground.seed, ground.placements());
         let at_start = run.scheduled();
         let changes = ground.instants.changes.iter().enumerate();
         let due = changes.map(|(place, at)| ((*at, at_start), vec![Due::Change(place)])).collect();
-        Ok(Forks { ground, classes, run, due, at_start, moment: 0, placed: 0, left_out: 0 })
+        let taken = ground.aimed.iter().map(|aimed| round.has(aimed.kind)).collect();
+        Ok(Forks { ground, classes, taken, run, due, at_start, moment: 0, placed: 0, left_out: 0 })
     }
 
     /// The next moments, until so many faults stand or the work is stopped; `None`: there are no more.
@@ -184,8 +188,8 @@ impl<'a> Forks<'a> {
         let (triggers, moments): (Vec<_>, Vec<_>) = taken.map(|(_, due)| due.told(at, &ground.instants)).unzip();
         let (mut standing, mut sample) = (Vec::new(), Vec::new());
         for (trigger, lots) in triggers.into_iter().zip(self.classes.lots(&self.run, &moments)) {
-            self.placed += lots.len() as u64;
-            for (aimed, lot) in lots.into_iter().enumerate() {
+            for (aimed, lot) in lots.into_iter().enumerate().filter(|(aimed, _)| self.taken[*aimed]) {
+                self.placed += 1;
                 match lot {
                     Lot::Stands => standing.push(Placed(aimed, trigger)),
                     Lot::Checks => sample.push(Placed(aimed, trigger)),
@@ -224,7 +228,7 @@ mod tests {
         let kinds = super::super::ask::kinds(&["orchestrator-crash".to_owned()]).unwrap();
         let (aimed, days, stop) = (Aimed::all(&kinds, &plan.spec), QuietDays::new(&plan, 1), AtomicBool::new(false));
         let ground = Ground::survey((&plan, &days), 1, (&aimed, Reach::Every), &stop).unwrap();
-        let mut forks = Forks::new(&ground, Reach::Every).unwrap();
+        let mut forks = Forks::new(&ground, Reach::Every, Round::All).unwrap();
         while let Some(batch) = forks.next_batch(usize::MAX, &stop).unwrap() {
             for (fork, placed) in batch.iter().flat_map(Fork::standing) {
                 let mut own = plan.clone();

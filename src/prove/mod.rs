@@ -39,6 +39,7 @@ pub mod singles;
 pub mod sweep;
 pub mod tally;
 pub mod weighing;
+mod worst;
 
 pub use alike::{Manner, Part, Reach};
 pub use ask::{Ask, UnknownKind, UnknownLaw};

@@ -12,6 +12,7 @@ use super::forks::{Branch, Fork, Forks, Ground};
 use super::quiet_day::QuietDays;
 use super::shortcuts::{SAMPLE_FOLLOWED, SAMPLE_WHOLE, STANDING};
 use super::tally::{Seen, Sum, Tally};
+use super::worst::Round;
 use crate::base::Time;
 use crate::fault::FaultSpec;
 use crate::scenario::Scenario;
@@ -73,32 +74,46 @@ fn enumerate(
     (sum, alike): (&mut Sum, &mut Alike),
     crew: &mut Crew<'_, '_>,
 ) -> Result<bool, Failed> {
-    let (mut forks, calm) = (Forks::new(ground, manner.reach)?, ground.calm.as_ref());
-    for number in 0_u32.. {
-        crew.tell("one fault", forks.placed, ground.placements());
-        let run = |name: &str, branches: &[Branch<'_>], calm, crew: &mut Crew<'_, '_>| match crew.is_over() {
-            true => Err(Failed::Over),
-            false => crew.batch((&format!("{name}{number}"), 0), |crew| run_all(ground, calm, branches, crew)),
-        };
-        let Some(batch) = forks.next_batch(BATCH.min(FIRST_BATCH << number.min(16)), crew.stop())? else { break };
-        let standing: Vec<Branch<'_>> = batch.iter().flat_map(Fork::standing).collect();
-        sum.add_tally(&run(STANDING, &standing, calm, crew)?);
-        alike.left_out = forks.left_out;
-        let sample: Vec<Branch<'_>> = batch.iter().flat_map(Fork::sample).collect();
-        if !sample.is_empty() {
-            let whole = run(SAMPLE_WHOLE, &sample, None, crew)?;
-            (alike.checked, alike.refuted) = (alike.checked + whole.runs, alike.refuted + whole.refuted);
-            sum.add_tally(&whole);
-            if calm.is_some() {
-                run(SAMPLE_FOLLOWED, &sample, calm, crew)?;
+    let (mut number, mut placed) = (0_u32, 0);
+    let has_any = |round: &&Round| ground.aimed.iter().any(|aimed| round.has(aimed.kind));
+    for round in Round::of(manner.fail_fast).iter().filter(has_any) {
+        let (mut forks, left_out) = (Forks::new(ground, manner.reach, *round)?, alike.left_out);
+        crew.tell("one fault", placed, ground.placements());
+        while let Some(batch) = forks.next_batch(BATCH.min(FIRST_BATCH << number.min(16)), crew.stop())? {
+            let standing: Vec<Branch<'_>> = batch.iter().flat_map(Fork::standing).collect();
+            sum.add_tally(&run_batch((STANDING, number), ground, ground.calm.as_ref(), &standing, crew)?);
+            alike.left_out = left_out + forks.left_out;
+            let sample: Vec<Branch<'_>> = batch.iter().flat_map(Fork::sample).collect();
+            if !sample.is_empty() {
+                let whole = run_batch((SAMPLE_WHOLE, number), ground, None, &sample, crew)?;
+                (alike.checked, alike.refuted) = (alike.checked + whole.runs, alike.refuted + whole.refuted);
+                sum.add_tally(&whole);
+                if let Some(calm) = &ground.calm {
+                    run_batch((SAMPLE_FOLLOWED, number), ground, Some(calm), &sample, crew)?;
+                }
             }
+            if manner.fail_fast && sum.so_far().refuted > 0 {
+                return Ok(false);
+            }
+            number += 1;
+            crew.tell("one fault", placed + forks.placed, ground.placements());
         }
-        if manner.fail_fast && sum.so_far().refuted > 0 {
-            return Ok(false);
-        }
+        (alike.left_out, placed) = (left_out + forks.left_out, placed + forks.placed);
     }
-    alike.left_out = forks.left_out;
     Ok(true)
+}
+
+fn run_batch(
+    (name, number): (&str, u32),
+    ground: &Ground<'_>,
+    calm: Option<&Calm>,
+    branches: &[Branch<'_>],
+    crew: &mut Crew<'_, '_>,
+) -> Result<Tally, Failed> {
+    match crew.is_over() {
+        true => Err(Failed::Over),
+        false => crew.batch((&format!("{name}{number}"), 0), |crew| run_all(ground, calm, branches, crew)),
+    }
 }
 
 fn run_all(

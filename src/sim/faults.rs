@@ -163,6 +163,13 @@ impl Faults {
         self.due > 0 && self.states.iter().filter(past).count() < self.due as usize
     }
 
+    /// Where there is one fault only, and it has not struck: when it will, and what would mend it as things stand.
+    pub(super) fn only_one_to_come(&self, world: &World) -> Option<(Time, Disturbance)> {
+        let ([spec], [State::Armed(at)]) = (&self.specs[..], &self.states[..]) else { return None };
+        let (_, repair) = spec.strike(victim(spec.target, spec.kind.aim, world)?)?;
+        Some((*at, repair?.1))
+    }
+
     /// When one last struck or was repaired: what it kept from happening can happen since then.
     pub(super) const fn acted(&self) -> Time {
         self.acted

@@ -5,7 +5,7 @@ use super::branch::{Begun, Held};
 use super::outcome::{Reason, Verdict};
 use super::simulation::{Finished, InternalError, Limit, Simulation, Watch};
 use super::state::{Grain, State};
-use crate::base::Time;
+use crate::base::{Span, Time};
 use crate::fault::PlanUnit;
 use crate::observe::laws::{self, Ending};
 use crate::scenario::Scenario;
@@ -89,6 +89,9 @@ impl Simulation {
         calm: &Calm,
         watch: Watch<'_>,
     ) -> Result<Option<(Finished, bool)>, InternalError> {
+        if self.is_spared(scenario, calm)? {
+            return self.end_here(scenario);
+        }
         let mut since: Option<(PlanUnit, Time)> = None;
         while let Held::Phases(begun) = self.advance(scenario, Time::NEVER)? {
             self.look_up(watch)?;
@@ -100,21 +103,34 @@ impl Simulation {
                     _ if !over || !calm.is_as(begun, &self) => since = None,
                     None => since = Some((unit, now)),
                     // The plan has gone on, and all is as it would be there, too.
-                    Some(step) if goes_on(step, unit) => {
-                        self.close(now)?;
-                        let ended = self.finish(scenario, &Ending::Completed, Limit::None)?;
-                        let told = match ended.outcome.verdict {
-                            Verdict::Holds => true,
-                            Verdict::Refuted => ended.outcome.reasons.iter().all(has_happened),
-                            Verdict::Undecided => false,
-                        };
-                        return Ok(told.then_some((ended, true)));
-                    }
+                    Some(step) if goes_on(step, unit) => return self.end_here(scenario),
                     Some(_) => {}
                 }
             }
         }
         Ok(Some((self.complete(scenario, watch)?, false)))
+    }
+
+    /// Whether its only fault is due, and over as it strikes: what it befalls is gone, or the plan leaves it no occasion to
+    /// show. Nothing has to come back to how it would be, then.
+    fn is_spared(&mut self, scenario: &Scenario, calm: &Calm) -> Result<bool, InternalError> {
+        let Some((at, mends)) = self.faults.only_one_to_come(&self.world) else { return Ok(false) };
+        if self.world.effects().queue.next_time() != Some(at) || !self.world.is_past(mends, &calm.end) {
+            return Ok(false);
+        }
+        Ok(self.advance(scenario, at + Span::nanos(1))? == Held::Moment && !self.is_under_way(calm))
+    }
+
+    /// What has come of it so far, unless that tells too little.
+    fn end_here(mut self, scenario: &Scenario) -> Result<Option<(Finished, bool)>, InternalError> {
+        self.close(self.world.now())?;
+        let ended = self.finish(scenario, &Ending::Completed, Limit::None)?;
+        let told = match ended.outcome.verdict {
+            Verdict::Holds => true,
+            Verdict::Refuted => ended.outcome.reasons.iter().all(has_happened),
+            Verdict::Undecided => false,
+        };
+        Ok(told.then_some((ended, true)))
     }
 
     /// Whether something is still to come of the faults. A repair that mends nothing does not count; stale entries of
