@@ -1,6 +1,7 @@
 //! What the roll of a large fleet costs: 5,000 nodes, 150,000 pods, once.
 //!
-//! `cargo bench --bench fleet`; with `-- 13` the fleet has 13 times as many nodes and apps.
+//! `cargo bench --bench fleet`; with `-- 13` the fleet has 13 times as many nodes and apps. Words such as
+//! `strategy.max_surge=100` change the scenario, as `--set` does.
 //! The most memory that the process had is what the operating system says (Linux only).
 
 use std::path::PathBuf;
@@ -18,7 +19,8 @@ fn main() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios/perf/fleet-5000.toml");
     let times: u64 = std::env::args().find_map(|word| word.parse().ok()).unwrap_or(1);
     let text = std::fs::read_to_string(path).expect("the fleet is there");
-    let scenario = match scenario::parse("fleet.toml", &multiplied(&text, times), &[], None) {
+    let overrides: Vec<String> = std::env::args().skip(1).filter(|word| word.contains('=')).collect();
+    let scenario = match scenario::parse("fleet.toml", &multiplied(&text, times), &overrides, None) {
         Ok(scenario) => scenario,
         Err(refused) => panic!("the fleet does not load:\n{refused}"),
     };

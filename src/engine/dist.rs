@@ -156,7 +156,9 @@ impl Prepared {
             Dist::LogNormal { median, .. } if self.sigma > 0.0 => {
                 let mut shares = [0.0; N];
                 shares.iter_mut().enumerate().for_each(|(place, share)| *share = draw(place).open_unit());
-                return times_exp(median, normal::quantiles(shares).map(|sigmas| self.sigma * sigmas));
+                let mut powers = normal::quantiles(shares);
+                powers.iter_mut().for_each(|power| *power *= self.sigma);
+                return times_exp(median, powers);
             }
             Dist::Uniform { low, high } => {
                 places.for_each(|(place, value)| *value = low + draw(place).span_below(high - low))

@@ -147,7 +147,7 @@ impl<E: Copy> Queue<E> {
     }
 
     /// Removes the earliest event.
-    #[inline]
+    #[inline(always)]
     pub fn pop(&mut self) -> Option<Popped<E>> {
         if self.head == self.bottom.len() {
             if self.len == 0 {
@@ -329,6 +329,7 @@ impl<E: Copy> Queue<E> {
     }
 
     /// Fills the empty bottom with the first bucket of the ladder, which must have entries.
+    #[inline(never)]
     fn refill(&mut self) {
         self.head = 0;
         self.bottom.clear();

@@ -228,6 +228,7 @@ impl World {
     }
 
     /// A kube-proxy looks up from its work, and goes on.
+    #[inline(never)]
     fn proxy_steps(&mut self, event: ProxyEvent) {
         let node = event.node();
         if let Some(client) = self.proxies.client(node)
@@ -250,6 +251,7 @@ impl World {
     }
 
     /// A watch delivers: the cursor moves, the component hears.
+    #[inline(never)]
     fn delivers(&mut self, client: ClientId, revision: Revision) {
         let from = self.watches.cursor(client);
         if !self.api.is_delivered(client) || revision <= from {

@@ -40,15 +40,15 @@ impl World {
         pods.clear();
         let serves = self.etcd.serving_now();
         for master in self.masters.ids() {
-            pods.push(MasterProcess::ALL.map(|process| StaticPod {
-                version: self.static_pods.started(master, process),
-                ready: match process {
-                    MasterProcess::Etcd => serves(master),
-                    MasterProcess::ApiServer => self.api.is_ready(master),
-                    MasterProcess::ControllerManager | MasterProcess::Scheduler => self.runs(master, process),
-                },
-                runs: self.runs(master, process),
-            }));
+            let pod =
+                |process, ready, runs| StaticPod { version: self.static_pods.started(master, process), ready, runs };
+            let (manager, scheduler) = (self.controllers.is_running(master), self.schedulers.is_running(master));
+            pods.push([
+                pod(MasterProcess::Etcd, serves(master), self.etcd.is_running(master)),
+                pod(MasterProcess::ApiServer, self.api.is_ready(master), self.api.is_running(master)),
+                pod(MasterProcess::ControllerManager, manager, manager),
+                pod(MasterProcess::Scheduler, scheduler, scheduler),
+            ]);
         }
         self.api.probe(client, &mut ctx!(self))
     }

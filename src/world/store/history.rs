@@ -9,6 +9,11 @@ use crate::base::{Id, IdVec};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Revision(pub u64);
 
+/// A revision in 32 bits: a run has fewer events than that, and so it has writes (`limits.events`).
+pub(super) fn short(revision: Revision) -> u32 {
+    u32::try_from(revision.0).unwrap_or(u32::MAX)
+}
+
 /// Marks that there is no older version.
 pub(super) const NO_OLDER: u32 = u32::MAX;
 
@@ -28,14 +33,14 @@ pub struct Versions<I, T> {
 struct Slot<T> {
     value: T,
     /// The revision that made this value.
-    since: Revision,
+    since: u32,
     older: u32,
 }
 
 #[derive(Clone, Debug)]
 struct Old<T> {
     value: T,
-    since: Revision,
+    since: u32,
     older: u32,
 }
 
@@ -50,12 +55,12 @@ impl<I: Id, T: Clone> Versions<I, T> {
     }
     /// Adds an object that exists from `at` on.
     pub fn create(&mut self, value: T, at: Revision) -> I {
-        self.current.push(Slot { value, since: at, older: NO_OLDER })
+        self.current.push(Slot { value, since: short(at), older: NO_OLDER })
     }
     /// Changes an object at revision `at`; its old value stays readable for cursors before it.
     pub fn change(&mut self, id: I, at: Revision, change: impl FnOnce(&mut T)) {
         let slot = &mut self.current[id];
-        if slot.since < at {
+        if slot.since < short(at) {
             if self.old.len() == WINDOW {
                 self.old.pop_front();
                 self.dropped += 1;
@@ -63,7 +68,7 @@ impl<I: Id, T: Clone> Versions<I, T> {
             let position = self.dropped + self.old.len() as u32;
             push_within(&mut self.old, WINDOW, Old { value: slot.value.clone(), since: slot.since, older: slot.older });
             slot.older = position;
-            slot.since = at;
+            slot.since = short(at);
         }
         change(&mut slot.value);
     }
@@ -73,18 +78,18 @@ impl<I: Id, T: Clone> Versions<I, T> {
     }
     /// The revision that made the committed value.
     pub fn since(&self, id: I) -> Revision {
-        self.current[id].since
+        Revision(self.current[id].since.into())
     }
     /// The value as a watcher at `cursor` knows it; `None` if it did not exist by then.
     pub fn at(&self, id: I, cursor: Revision) -> Option<&T> {
         let slot = &self.current[id];
-        if slot.since <= cursor {
+        if slot.since <= short(cursor) {
             return Some(&slot.value);
         }
         let mut position = slot.older;
         while position != NO_OLDER && position >= self.dropped {
             let old = &self.old[(position - self.dropped) as usize];
-            if old.since <= cursor {
+            if old.since <= short(cursor) {
                 return Some(&old.value);
             }
             position = old.older;

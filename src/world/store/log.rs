@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use super::history::short;
 use super::{Revision, Touched};
 use crate::base::IdVec;
 use crate::base::room::push_within;
@@ -23,12 +24,12 @@ pub(super) struct Log {
     /// The newest entry about each node and the pods bound to it: a kubelet follows nothing else.
     of_node: IdVec<NodeId, Link>,
     /// Endpoints alone: kube-proxies follow nothing else.
-    endpoints: VecDeque<(Revision, PodId)>,
+    endpoints: VecDeque<(u32, PodId)>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    revision: Revision,
+    revision: u32,
     touched: Touched,
     /// The entry before it about the same node.
     older: Link,
@@ -38,12 +39,12 @@ struct Entry {
 #[derive(Clone, Copy, Debug)]
 struct Link {
     place: u32,
-    revision: Revision,
+    revision: u32,
 }
 
 impl Link {
     /// There is none.
-    const NONE: Link = Link { place: u32::MAX, revision: Revision(0) };
+    const NONE: Link = Link { place: u32::MAX, revision: 0 };
 }
 
 impl Log {
@@ -59,6 +60,7 @@ impl Log {
 
     /// A revision touches something; `node` is the one that hears of it.
     pub(super) fn push(&mut self, revision: Revision, touched: Touched, node: Option<NodeId>) {
+        let revision = short(revision);
         if let Touched::Endpoint(pod) = touched {
             if self.endpoints.len() == WINDOW {
                 self.endpoints.pop_front();
@@ -69,7 +71,7 @@ impl Log {
             && let Some(entry) = self.entries.pop_front()
         {
             self.dropped += 1;
-            self.forgotten = entry.revision;
+            self.forgotten = Revision(entry.revision.into());
         }
         let place = self.dropped + self.entries.len() as u32;
         let newest = Link { place, revision };
@@ -93,7 +95,8 @@ impl Log {
     /// What was touched after `from` up to and including `to`.
     #[inline]
     pub(super) fn between(&self, from: Revision, to: Revision) -> impl Iterator<Item = Touched> + '_ {
-        let later = newest(&self.entries, |entry| entry.revision > from);
+        let (from, to) = (short(from), short(to));
+        let later = newest(&self.entries, move |entry| entry.revision > from);
         later.take_while(move |entry| entry.revision <= to).map(|entry| entry.touched)
     }
 
@@ -102,6 +105,7 @@ impl Log {
         if from < self.compacted {
             return None;
         }
+        let (from, to) = (short(from), short(to));
         let mut found = Vec::new();
         let mut link = self.of_node[node];
         while link.revision > from {
@@ -117,7 +121,8 @@ impl Log {
 
     /// Pods whose endpoint was touched after `from` up to and including `to`; a pod may come twice.
     pub(super) fn endpoints_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = PodId> + '_ {
-        let later = newest(&self.endpoints, |(revision, _)| *revision > from);
+        let (from, to) = (short(from), short(to));
+        let later = newest(&self.endpoints, move |(revision, _)| *revision > from);
         later.take_while(move |(revision, _)| *revision <= to).map(|(_, pod)| *pod)
     }
 }
@@ -125,7 +130,7 @@ impl Log {
 /// The items from the first new one on. It is sought from the end, where watchers mostly stand, in steps that
 /// double and then halve.
 #[inline]
-fn newest<T>(items: &VecDeque<T>, is_new: impl Fn(&T) -> bool) -> std::collections::vec_deque::Iter<'_, T> {
+fn newest<T>(items: &VecDeque<T>, is_new: impl Fn(&T) -> bool) -> impl Iterator<Item = &T> {
     let (mut start, mut step) = (items.len(), 1);
     let goes_back = |start: usize, step: usize| start >= step && is_new(&items[start - step]);
     while goes_back(start, step) {
@@ -135,7 +140,7 @@ fn newest<T>(items: &VecDeque<T>, is_new: impl Fn(&T) -> bool) -> std::collectio
         step /= 2;
         start -= if goes_back(start, step) { step } else { 0 };
     }
-    items.range(start..)
+    (start..items.len()).map(|place| &items[place])
 }
 
 #[cfg(test)]

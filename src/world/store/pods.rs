@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use super::history::{NO_OLDER, Revision, WINDOW};
+use super::history::{NO_OLDER, Revision, WINDOW, short};
 use super::objects::{Endpoint, Phase, PodObject};
 use crate::base::room::push_within;
 use crate::base::{IdSet, IdVec, Name, Pool, Span, Time};
@@ -72,7 +72,6 @@ struct Slot {
     ready_since: Time,
     /// Its node; once it is being deleted, the place of its deletion.
     node_or_leaving: u32,
-    /// A revision in 32 bits: a run has fewer events than that, and so it has writes (`limits.events`).
     since: u32,
     older: u32,
     phase: Phase,
@@ -353,11 +352,6 @@ impl Pods {
             gone: true,
         }
     }
-}
-
-/// A revision in 32 bits.
-fn short(revision: Revision) -> u32 {
-    u32::try_from(revision.0).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]

@@ -122,8 +122,9 @@ impl Order {
         let all: usize = among.iter().map(|some| some.len()).sum();
         let mut left = if all > 1 { (count(among, self.turn_at(start)) + lot(all)) % all } else { 0 };
         while among.len() > 1 {
-            // They are parted at some node in their middle, and only one side is kept.
-            let half = among.len() / 2;
+            // They are parted at the node in the middle of one zone, and only one side is kept.
+            let of_zone = || (0..among.len()).filter(|place| among[*place].zone == among[0].zone);
+            let half = of_zone().nth(of_zone().count() / 2)?;
             let middle = among[half];
             let node = middle.nodes().nth(middle.len() / 2)?;
             let turn = (self.zones[middle.zone].nodes.partition_point(|other| *other < node), middle.zone);

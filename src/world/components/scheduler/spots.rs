@@ -32,8 +32,9 @@ impl Spots {
     #[inline]
     pub(super) fn on(&self, node: NodeId) -> (u32, u32) {
         let (word, bit) = bit_of(node);
-        let [low, high] = self.marks.get(word).copied().unwrap_or_default().map(|bits| usize::from(bits & bit != 0));
-        FEW.get(low + 2 * high).copied().unwrap_or_else(|| self.several_on(node))
+        let [low, high] = self.marks.get(word).copied().unwrap_or_default();
+        let mark = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
+        FEW.get(mark).copied().unwrap_or_else(|| self.several_on(node))
     }
     /// Parts these nodes of a word by how many pods they have that do not terminate, and tells each part with that number.
     #[inline]
