@@ -1,6 +1,6 @@
 //! What whole runs cost: the book's upgrade, many seeds of it side by side, a roll of 500 nodes and 15,000 pods.
 //!
-//! `cargo bench --bench runs`. Figures are for this machine; the exact counts of events stand in `tests/cost.rs`.
+//! `cargo bench --bench runs`. Figures are for this machine; the exact counts of events stand in `tests/model/cost.rs`.
 
 use std::hint::black_box;
 use std::path::PathBuf;

@@ -13,7 +13,7 @@ use super::exit::{Exit, Failure};
 use super::files::RunFolder;
 use super::terminal::Terminal;
 
-/// The keys that people change most; `tests/cli.rs` holds it to what its comments say.
+/// The keys that people change most; `tests/command/cli.rs` holds it to what its comments say.
 const FIRST: &str = include_str!("first.toml");
 
 /// Writes the file, or prints it, and says what to do next.

@@ -1,0 +1,416 @@
+//! The command as its users meet it: as a process.
+
+use std::io::{BufRead, BufReader, Read};
+use std::process::{Command, Output, Stdio};
+
+use crate::common;
+
+fn rollproof(arguments: &[&str]) -> Command {
+    let mut command = common::rollproof();
+    command.args(arguments);
+    command
+}
+
+fn output(arguments: &[&str]) -> Output {
+    rollproof(arguments).output().expect("the command starts")
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8(bytes.to_vec()).expect("output is UTF-8")
+}
+
+/// The least that a scenario needs.
+const PLAN: &str = r#"
+schema = 1
+[cluster]
+version = { from = "1.14.10", to = "1.15.7" }
+[[node_pool]]
+name = "workers"
+count = 1
+[app.web]
+replicas = 1
+[strategy]
+name = "kops-1.15"
+"#;
+
+/// A scenario file in a folder of its own.
+fn plan() -> (tempfile::TempDir, String) {
+    let folder = tempfile::tempdir().expect("there is room");
+    let path = folder.path().join("plan.toml");
+    std::fs::write(&path, PLAN).expect("it can be written");
+    let path = path.to_string_lossy().into_owned();
+    (folder, path)
+}
+
+#[test]
+fn help_names_every_command_and_every_exit_code_within_80_columns() {
+    let help = output(&["--help"]);
+    assert_eq!(help.status.code(), Some(0));
+    let shown = text(&help.stdout);
+    for word in ["run", "check", "list", "show", "schema", "--output", "--color", "refuted", "70  internal", "130"] {
+        assert!(shown.contains(word), "{word} in:\n{shown}");
+    }
+    for arguments in [&["--help"][..], &["run", "--help"], &["check", "--help"], &["list", "--help"]] {
+        let shown = text(&output(arguments).stdout);
+        assert!(shown.lines().all(|line| line.chars().count() <= 80), "{shown}");
+    }
+    let run = text(&output(&["run", "--help"]).stdout);
+    for word in ["--seed", "ROLLPROOF_SEED", "--set", "--strategy", "--out", "--jobs"] {
+        assert!(run.contains(word), "{word} in:\n{run}");
+    }
+}
+
+#[test]
+fn bad_usage_ends_with_2_and_says_so_on_stderr_only() {
+    for arguments in [&["run"][..], &["explode"], &["run", "x.toml", "--seed", "minus"], &[]] {
+        let ended = output(arguments);
+        assert_eq!(ended.status.code(), Some(2), "{arguments:?}");
+        assert!(ended.stdout.is_empty() && !ended.stderr.is_empty(), "{arguments:?}");
+    }
+    let mut command = rollproof(&["run", "x.toml"]);
+    let ended = command.env("ROLLPROOF_SEED", "many").output().expect("the command starts");
+    assert_eq!(ended.status.code(), Some(2), "the environment is read as the flag is");
+}
+
+#[test]
+fn a_missing_scenario_ends_with_2_and_names_the_file() {
+    let ended = output(&["run", "no/such\u{1b}[31m.toml"]);
+    assert_eq!(ended.status.code(), Some(2));
+    let said = text(&ended.stderr);
+    assert!(said.contains("no/such\\u{1b}[31m.toml") && !said.contains('\u{1b}'), "{said}");
+}
+
+/// Runs the command in a folder of its own, as somebody without a clone of the repository does.
+fn elsewhere(folder: &tempfile::TempDir, arguments: &[&str]) -> (Option<i32>, String, String) {
+    let ended = rollproof(arguments).current_dir(folder.path()).output().expect("the command starts");
+    (ended.status.code(), text(&ended.stdout), text(&ended.stderr))
+}
+
+#[test]
+fn a_shipped_scenario_answers_to_its_name_anywhere() {
+    let folder = tempfile::tempdir().expect("there is room");
+    for name in ["flaws/no-pre-stop", "no-pre-stop", "scenarios/flaws/no-pre-stop.toml"] {
+        let (code, said, _) = elsewhere(&folder, &["run", name, "--set", "app.web.replicas=2"]);
+        assert_eq!(code, Some(1), "{name}: {said}");
+        let again = format!("reproduce: rollproof run {name} --set app.web.replicas=2 --seed 1\n");
+        assert!(said.replace("\\\n", "").ends_with(&again), "{said}");
+    }
+    let (code, _, said) = elsewhere(&folder, &["check", "no-prestp"]);
+    assert!(code == Some(2) && said.contains("did you mean `no-prestop`?"), "{said}");
+}
+
+#[test]
+fn a_file_wins_over_the_shipped_scenario_of_its_name() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let name_of = |argument: &str| elsewhere(&folder, &["check", argument, "-q"]).1;
+    assert!(name_of("hops").starts_with("hops: "));
+    std::fs::create_dir(folder.path().join("scenarios")).expect("there is room");
+    for (file, name) in [("scenarios/hops.toml", "of-the-folder"), ("hops", "here")] {
+        std::fs::write(folder.path().join(file), format!("name = \"{name}\"{PLAN}")).expect("it can be written");
+        assert!(name_of("hops").starts_with(name), "{}", name_of("hops"));
+    }
+    // What hides a name and is no scenario says how to get past it.
+    std::fs::create_dir(folder.path().join("restore")).expect("there is room");
+    let (code, _, said) = elsewhere(&folder, &["check", "restore"]);
+    assert!(code == Some(2) && said.contains("did you mean `scenarios/restore.toml`?"), "{said}");
+    assert_eq!(elsewhere(&folder, &["check", "scenarios/restore.toml"]).0, Some(0));
+}
+
+#[test]
+fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let (_, listed, _) = elsewhere(&folder, &["list", "scenarios"]);
+    assert!(listed.contains("  book-ch18 ") && listed.contains("`rollproof show flaws/` lists them"), "{listed}");
+    assert!(elsewhere(&folder, &["show", "flaws/"]).1.contains("  no-pre-stop "));
+    for name in ["hops", "flaws/no-pre-stop", "kops-best"] {
+        let (code, shown, _) = elsewhere(&folder, &["show", name]);
+        assert!(code == Some(0) && shown.contains("Question: "), "{shown}");
+        let (_, full) = shown.trim_end().split_once("rollproof init --from ").expect("it says how to get the file");
+        let (code, text, _) = elsewhere(&folder, &["init", "--from", full, "-"]);
+        assert!(code == Some(0) && text.contains("# Question: ") && full.ends_with(name), "{text}");
+    }
+    // Those of the folder here stand among them, each name once.
+    std::fs::create_dir_all(folder.path().join("scenarios/ours")).expect("there is room");
+    for file in ["hops", "team", "ours/one"] {
+        let text = format!("about = \"Ours?\"{PLAN}");
+        std::fs::write(folder.path().join(format!("scenarios/{file}.toml")), text).expect("it can be written");
+    }
+    let (_, listed, _) = elsewhere(&folder, &["list", "scenarios"]);
+    assert_eq!((listed.matches("  hops ").count(), listed.matches(" Ours?").count()), (1, 2), "{listed}");
+    assert!(listed.contains("  ours/ "), "{listed}");
+    assert_eq!(elsewhere(&folder, &["show", "team"]).1, "scenarios/team.toml\n\nOurs?\n");
+    assert_eq!(elsewhere(&folder, &["check", "ours/one"]).0, Some(0));
+}
+
+/// Runs the command with this on its standard input.
+fn piped(folder: &tempfile::TempDir, arguments: &[&str], input: &[u8]) -> (Option<i32>, String, String) {
+    let mut command = rollproof(arguments);
+    command.current_dir(folder.path()).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().expect("the command starts");
+    let mut stdin = child.stdin.take().expect("it is piped");
+    // Who has read enough closes the pipe.
+    let _ = std::io::Write::write_all(&mut stdin, input);
+    drop(stdin);
+    let ended = child.wait_with_output().expect("it ends");
+    (ended.status.code(), text(&ended.stdout), text(&ended.stderr))
+}
+
+#[test]
+fn a_dash_reads_the_scenario_from_standard_input_and_the_command_printed_names_what_was_kept() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let (code, page, said) = piped(&folder, &["run", "-", "--set", "app.web.replicas=2"], PLAN.as_bytes());
+    assert_eq!(code, Some(0), "{page}{said}");
+    let (_, again) = page.split_once("reproduce: rollproof ").expect("it says how to run it again");
+    let words: Vec<&str> = again.split([' ', '\n']).filter(|word| !matches!(*word, "" | "\\")).collect();
+    assert!(words[1].ends_with("scenario.toml"), "{again}");
+    let (code, second, _) = elsewhere(&folder, &words);
+    assert!(code == Some(0) && second.contains("stdin: strategy kops-1.15"), "{second}");
+    assert_eq!(page.lines().next(), second.lines().next());
+    let quick = ["--seeds", "20", "--bound", "0.2"];
+    for (arguments, more) in [
+        (&["check", "-"][..], &[][..]),
+        (&["compare", "-", "--vary", "app.web.replicas=1,2"], &quick[..2]),
+        (&["prove", "-", "--faults", "0", "--write", "junit"], &quick[..]),
+    ] {
+        let (code, page, said) = piped(&folder, &[arguments, more].concat(), PLAN.as_bytes());
+        assert!(matches!(code, Some(0 | 1 | 3)) && !page.is_empty(), "{arguments:?}: {said}");
+    }
+    let (code, _, said) = piped(&folder, &["rare", "-"], PLAN.as_bytes());
+    assert!(code == Some(2) && said.contains("no fault of this scenario comes by a rate"), "{said}");
+}
+
+#[test]
+fn what_is_wrong_with_standard_input_is_said_as_of_a_file() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let large = vec![b'#'; (4 << 20) + 1];
+    for (input, place, why) in [
+        (&b"schema = 1\n[clutser]\n"[..], "<stdin>:2:", "did you mean `cluster`?"),
+        (b"", "<stdin>:", "`schema`"),
+        (b"a = '\xff'", "<stdin>:1:6: ", "not valid UTF-8"),
+        (&large, "<stdin>: ", "larger than 4 MiB"),
+    ] {
+        let (code, page, said) = piped(&folder, &["run", "-"], input);
+        assert!(code == Some(2) && page.is_empty(), "{said}");
+        assert!(said.contains(place) && said.contains(why), "{place} {why}: {said}");
+    }
+    assert!(!folder.path().join("output").exists());
+}
+
+#[test]
+#[cfg(unix)]
+fn an_interrupt_ends_the_wait_for_standard_input() {
+    let mut child = rollproof(&["check", "-"]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+    let input = child.stdin.take();
+    // It listens from its start; a signal before that ends it by itself.
+    std::thread::sleep(std::time::Duration::from_millis(300));
+    let signal = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("Unix has kill");
+    let ended = child.wait_with_output().expect("it ends");
+    drop(input);
+    assert!(signal.success() && ended.status.code() == Some(130), "{:?}: {}", ended.status, text(&ended.stderr));
+}
+
+#[test]
+fn a_first_scenario_holds_as_it_is_and_loses_requests_where_its_comment_says_so() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let (code, page, said) = elsewhere(&folder, &["init"]);
+    assert!(code == Some(0) && page.is_empty() && said.contains("rollproof run upgrade.toml"), "{said}");
+    let first = std::fs::read_to_string(folder.path().join("upgrade.toml")).expect("it is written");
+    assert!(first.lines().all(|line| line.len() <= 80) && first.contains("try \"0s\""), "{first}");
+    assert_eq!(elsewhere(&folder, &["init", "-"]).1, first);
+    let (code, page, said) = elsewhere(&folder, &["run", "upgrade.toml"]);
+    assert!(code == Some(0) && !said.contains("warning"), "{page}{said}");
+    let without = first.replace("pre_stop = \"10s\"", "pre_stop = \"0s\"");
+    assert_eq!(piped(&folder, &["run", "-"], without.as_bytes()).0, Some(1));
+    for (other, instead) in
+        [("\"drain\"", "\"exit\""), ("\"new\"", "\"kept-alive\""), ("{ max_unavailable = 1 }", "\"none\"")]
+    {
+        assert!(first.contains(other));
+        let (code, _, said) = piped(&folder, &["check", "-"], first.replace(other, instead).as_bytes());
+        assert!(code == Some(0) && !said.contains("warning"), "{instead}: {said}");
+    }
+}
+
+#[test]
+fn init_writes_over_nothing_and_writes_all_or_nothing() {
+    let folder = tempfile::tempdir().expect("there is room");
+    std::fs::write(folder.path().join("upgrade.toml"), "mine").expect("there is room");
+    std::fs::create_dir(folder.path().join("plans")).expect("there is room");
+    for (arguments, why) in [
+        (&["init"][..], "`upgrade.toml` is there already"),
+        (&["init", "--from", "hops"], "name another file"),
+        (&["init", "plans"], "`plans` is a folder"),
+        (&["init", "new.toml", "--from", "hopps"], "did you mean `hops`?"),
+    ] {
+        let (code, _, said) = elsewhere(&folder, arguments);
+        assert!(code == Some(2) && said.contains(why), "{arguments:?}: {said}");
+    }
+    assert_eq!(std::fs::read(folder.path().join("upgrade.toml")).expect("it is there"), b"mine");
+    let (code, _, said) = elsewhere(&folder, &["init", "upgrade.toml/plan.toml"]);
+    assert!(code == Some(5) && said.contains("cannot write `upgrade.toml"), "{said}");
+    assert_eq!(elsewhere(&folder, &["init", "plans/new/a.toml", "--from", "hops"]).0, Some(0));
+    assert_eq!(std::fs::read_dir(folder.path().join("plans/new")).expect("it is there").count(), 1);
+    assert_eq!(elsewhere(&folder, &["check", "plans/new/a.toml"]).0, Some(0));
+    assert_eq!(std::fs::read_dir(folder.path()).expect("it is there").count(), 2, "nothing else is left");
+}
+
+#[test]
+fn an_unknown_strategy_ends_with_2_and_a_suggestion() {
+    let (_folder, plan) = plan();
+    let ended = output(&["run", &plan, "--strategy", "kops-1.51"]);
+    assert_eq!(ended.status.code(), Some(2));
+    let said = text(&ended.stderr);
+    assert!(said.contains("no strategy is called `kops-1.51`") && said.contains("did you mean `kops-1.15`?"), "{said}");
+    let ended = output(&["show", "kobs"]);
+    assert_eq!((ended.status.code(), text(&ended.stderr).contains("did you mean `kops`?")), (Some(2), true));
+}
+
+#[test]
+fn every_listed_strategy_can_be_shown() {
+    let listed = text(&output(&["list", "strategies", "-o", "json"]).stdout);
+    let listed: serde_json::Value = serde_json::from_str(&listed).expect("it is JSON");
+    let strategies = listed["strategies"].as_array().expect("a list").clone();
+    assert!(!strategies.is_empty());
+    for strategy in strategies {
+        let name = strategy["name"].as_str().expect("a name");
+        let shown = output(&["show", name]);
+        assert_eq!(shown.status.code(), Some(0));
+        assert!(text(&shown.stdout).starts_with(name), "{name}");
+    }
+}
+
+#[test]
+fn every_command_with_a_result_can_say_it_in_json() {
+    let (_folder, plan) = plan();
+    for (arguments, key) in
+        [(&["check", &plan][..], "scenario"), (&["show", "kops"], "manual"), (&["list"], "laws"), (&["schema"], "type")]
+    {
+        let ended = rollproof(arguments).args(["-o", "json"]).output().expect("the command starts");
+        let said: serde_json::Value = serde_json::from_slice(&ended.stdout).expect("it is JSON");
+        assert!(said.get(key).is_some(), "{arguments:?}: {said}");
+    }
+}
+
+#[test]
+fn a_scenarios_opening_fits_into_80_columns() {
+    let mut command = rollproof(&["show", "book-ch18"]);
+    let said = text(&command.current_dir(env!("CARGO_MANIFEST_DIR")).output().expect("the command starts").stdout);
+    assert!(said.contains("Question: ") && said.contains("\n- Machines: "), "{said}");
+    assert!(said.lines().all(|line| line.chars().count() <= 80), "{said}");
+}
+
+#[test]
+fn an_output_folder_that_cannot_be_written_ends_with_5_and_names_it() {
+    let (folder, plan) = plan();
+    let file = folder.path().join("taken");
+    std::fs::write(&file, "").expect("it can be written");
+    let ended = output(&["run", &plan, "--out", &file.to_string_lossy()]);
+    assert_eq!(ended.status.code(), Some(5), "{}", text(&ended.stderr));
+    assert!(text(&ended.stderr).contains("taken"), "{}", text(&ended.stderr));
+}
+
+#[test]
+#[cfg(unix)]
+fn a_reader_that_goes_away_ends_it_quietly() {
+    for arguments in [&["list"][..], &["show", "kops"], &["--help"]] {
+        let mut child =
+            rollproof(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
+        // The pipe is closed before, or while, anything is written.
+        drop(child.stdout.take());
+        let ended = child.wait_with_output().expect("it ends");
+        assert_eq!((ended.status.code(), text(&ended.stderr)), (Some(0), String::new()), "{arguments:?}");
+    }
+    let line = format!("{} list | head -1", env!("CARGO_BIN_EXE_rollproof"));
+    let ended = Command::new("sh").args(["-c", &line]).output().expect("there is a shell");
+    assert_eq!((text(&ended.stdout).as_str(), text(&ended.stderr).as_str()), ("STRATEGIES\n", ""));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_result_that_does_not_reach_a_full_disk_ends_with_5() {
+    let full = std::fs::OpenOptions::new().write(true).open("/dev/full").expect("Linux has it");
+    let ended = rollproof(&["list"]).stdout(full).stderr(Stdio::piped()).output().expect("the command starts");
+    assert_eq!(ended.status.code(), Some(5));
+    assert!(text(&ended.stderr).contains("<stdout>"), "{}", text(&ended.stderr));
+}
+
+/// A run that would go on for long: an operator who never comes, and each request an event of its own.
+#[test]
+#[cfg(unix)]
+fn an_interrupted_run_ends_with_130_and_leaves_nothing_half_written() {
+    let (folder, plan) = plan();
+    let (out, endless) = (
+        folder.path().join("out"),
+        "app.web.traffic.u={ from = \"pool:workers\", rps = 100000, mode = \"per-request\" }",
+    );
+    let arguments = ["run", &plan, "-v", "--set", endless, "--set", "strategy.start=\"20h\"", "--out"];
+    let mut command = rollproof(&arguments);
+    let command = command.arg(&out).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().expect("the command starts");
+    let mut said = BufReader::new(child.stderr.take().expect("it is piped"));
+    let mut line = String::new();
+    // It has begun once it says which seed it runs.
+    while !line.contains("seed 1") {
+        line.clear();
+        assert!(said.read_line(&mut line).expect("it is UTF-8") > 0, "it ended before it began");
+    }
+    let killed = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("there is a kill");
+    assert!(killed.success());
+    let mut rest = String::new();
+    said.read_to_string(&mut rest).expect("it is UTF-8");
+    let ended = child.wait_with_output().expect("it ends");
+    assert_eq!(ended.status.code(), Some(130), "{rest}");
+    assert!(rest.contains("interrupted: seed 1 had come to"), "{rest}");
+    assert!(ended.stdout.is_empty() && !out.exists());
+}
+
+/// Measured fail-overs in a file of their own.
+fn measured(folder: &std::path::Path, name: &str, seconds: &[f64], params: &str) -> String {
+    let line = |(rep, secs): (usize, &f64)| {
+        format!(
+            "{{\"experiment\":\"leasekill\",\"params\":{params},\"rep\":{rep},\"result\":{{\"failover_secs\":{secs}}}}}\n"
+        )
+    };
+    let path = folder.join(name);
+    std::fs::write(&path, seconds.iter().enumerate().map(line).collect::<String>()).expect("it can be written");
+    path.to_string_lossy().into_owned()
+}
+
+#[test]
+fn measurements_of_ones_own_are_compared_and_the_exit_code_says_whether_they_fit() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let out = folder.path().join("out").to_string_lossy().into_owned();
+    let compare = |file: &str, more: &[&str]| {
+        output(&[&["fidelity", "--measured", file, "--seeds", "100", "--out", &out], more].concat())
+    };
+    let seconds = [15.4, 17.4, 15.5, 14.5];
+    let fits = compare(&measured(folder.path(), "own.jsonl", &seconds, "{\"what\":\"scheduler\"}"), &[]);
+    assert_eq!(fits.status.code(), Some(0), "{}{}", text(&fits.stdout), text(&fits.stderr));
+    let tripled = seconds.map(|secs| secs * 3.0);
+    let late = compare(&measured(folder.path(), "late.jsonl", &tripled, "{}"), &["--quiet"]);
+    assert_eq!((late.status.code(), text(&late.stdout).contains("DOES NOT FIT")), (Some(1), true));
+    let bad = compare(&measured(folder.path(), "bad.jsonl", &seconds, "{\"wat\":1}"), &[]);
+    let told = text(&bad.stderr);
+    assert!(bad.status.code() == Some(2) && bad.stdout.is_empty(), "{told}");
+    assert!(told.contains("bad.jsonl:4") && told.contains("did you mean `what`?"), "{told}");
+    assert_eq!(compare("nowhere.jsonl", &[]).status.code(), Some(2));
+}
+
+#[test]
+fn a_comparison_is_the_same_to_the_byte_twice_and_for_any_number_of_threads() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let run = |name: &str, jobs: &str| {
+        let out = folder.path().join(name).to_string_lossy().into_owned();
+        let ended =
+            output(&["fidelity", "--only", "rollout", "--seeds", "30", "--jobs", jobs, "-o", "json", "--out", &out]);
+        let kept = std::fs::read_dir(folder.path().join(name).join("fidelity")).expect("it is there");
+        let mut files: Vec<_> = kept.map(|file| file.expect("it can be read").path()).collect();
+        files.sort();
+        let names: Vec<_> = files.iter().map(|path| path.file_name().map(std::ffi::OsStr::to_owned)).collect();
+        let bytes: Vec<Vec<u8>> = files.iter().map(|path| std::fs::read(path).expect("it can be read")).collect();
+        (ended.stdout, names, bytes)
+    };
+    let one = run("a", "1");
+    assert!(one.1.len() == 4 && one.0.starts_with(b"{"), "{:?}", one.1);
+    assert_eq!(one, run("b", "1"));
+    assert_eq!(one, run("c", "3"));
+}

@@ -1,0 +1,261 @@
+//! What people expect who come with their own files, shells and programs.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value as Json;
+
+/// A plan that loses requests while its one pod moves, without a name.
+const PLAN: &str = r#"
+schema = 1
+[cluster]
+version = { from = "1.14.10", to = "1.15.7" }
+[[node_pool]]
+name = "workers"
+count = 2
+[app.web]
+replicas = 1
+[[node_pool]]
+name = "clients"
+count = 1
+upgrade = false
+runs_apps = false
+in_load_balancer = false
+[app.web.traffic.new]
+from = "pool:clients"
+rps = 20
+[strategy]
+name = "kops-1.15"
+"#;
+
+/// The exit code, what stands on stdout, and what on stderr.
+fn rollproof(home: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
+    let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(arguments).current_dir(home).output();
+    let ran = ran.expect("the command starts");
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    (ran.status.code(), text(&ran.stdout), text(&ran.stderr))
+}
+
+fn home(name: &str, text: &str) -> tempfile::TempDir {
+    let home = tempfile::tempdir().expect("there is room");
+    fs::write(home.path().join(name), text).expect("it can be written");
+    home
+}
+
+/// The folder that the only run or proof below `out` has written.
+fn written(home: &Path) -> PathBuf {
+    let folders = |path: &Path| -> Vec<PathBuf> {
+        let entries = fs::read_dir(path).expect("it is there").flatten().map(|entry| entry.path());
+        entries.filter(|path| path.is_dir()).collect()
+    };
+    folders(&folders(&home.join("out"))[0])[0].clone()
+}
+
+#[test]
+fn a_file_of_any_name_can_be_proved_and_what_is_written_reads_back() {
+    for file in ["my_plan.toml", "Upgrade_1.31.toml", "Umzug \u{fc}ber Nacht.toml"] {
+        let home = home(file, PLAN);
+        let (code, shown, said) =
+            rollproof(home.path(), &["prove", file, "--faults", "0", "--seeds", "5", "--out", "out"]);
+        assert_eq!(code, Some(1), "{file}: {shown}{said}");
+        let folder = written(home.path());
+        for (command, kept) in
+            [("check", "scenario.toml"), ("check", "counterexample.toml"), ("verify", "certificate.json")]
+        {
+            let (code, shown, said) = rollproof(&folder, &[command, kept]);
+            assert_eq!(code, Some(0), "{file}: {command} {kept}: {shown}{said}");
+        }
+    }
+}
+
+#[test]
+fn the_command_in_a_report_makes_the_run_again_in_its_folder() {
+    let home = home("plan.toml", PLAN);
+    rollproof(home.path(), &["run", "plan.toml", "--set", "app.web.grace=45s", "--seed", "3", "--out", "out"]);
+    let folder = written(home.path());
+    let digest = |folder: &Path| {
+        let result: Json =
+            serde_json::from_str(&fs::read_to_string(folder.join("result.json")).expect("it is there")).expect("JSON");
+        result["digest"].clone()
+    };
+    let report = fs::read_to_string(folder.join("report.txt")).expect("it is there");
+    let again = report.lines().last().and_then(|line| line.strip_prefix("reproduce, in this folder: rollproof "));
+    let words: Vec<&str> = again.expect("it ends in a command").split(' ').collect();
+    assert_eq!(rollproof(&folder, &[&words[..], &["--out", "out"]].concat()).0, Some(1));
+    assert_eq!(digest(&written(&folder)), digest(&folder));
+}
+
+/// Five measured fail-overs of the scheduler.
+fn measured(key: &str, load: f64) -> String {
+    let line = |secs: f64| {
+        format!(
+            "{{\"experiment\":\"leasekill\",\"params\":{{\"what\":\"scheduler\"}},\"loadavg\":{load},\"result\":{{\"{key}\":{secs}}}}}\n"
+        )
+    };
+    [15.4, 17.4, 15.5, 17.4, 14.5].map(line).concat()
+}
+
+#[test]
+fn measurements_of_which_none_is_judged_do_not_fit_and_a_misspelt_result_is_named() {
+    let ask = |text: &str| {
+        let home = home("own.jsonl", text);
+        rollproof(home.path(), &["fidelity", "--measured", "own.jsonl", "--seeds", "40", "--out", "out"])
+    };
+    let (code, shown, _) = ask(&measured("failover_secs", 9.0));
+    assert!(code == Some(3) && shown.starts_with("? UNDECIDED: nothing was judged\n"), "{shown}");
+    assert!(shown.contains("the measuring machine was busy"), "{shown}");
+    let (code, _, said) = ask(&measured("failover_sec", 1.0));
+    assert!(code == Some(2) && said.contains("did you mean `failover_secs`?"), "{said}");
+    let (code, _, said) = ask(&measured("seconds", 1.0));
+    assert!(code == Some(2) && said.contains("give one of failover_secs"), "{said}");
+    let misspelt = measured("failover_secs", 1.0).replacen("leasekill", "LeaseKill", 1);
+    let (code, _, said) = ask(&misspelt);
+    assert!(code == Some(2) && said.contains("own.jsonl:1") && said.contains("did you mean \"leasekill\"?"), "{said}");
+    let plain = ask(&measured("failover_secs", 1.0));
+    assert_eq!(plain.0, Some(0), "{plain:?}");
+    assert_eq!(ask(&format!("\u{feff}{}", measured("failover_secs", 1.0))), plain);
+}
+
+#[test]
+fn programs_read_what_is_wrong_with_a_scenario_as_json() {
+    let home = home("plan.toml", &PLAN.replace("replicas", "replicsa"));
+    for command in ["check", "run", "prove"] {
+        let (code, shown, said) = rollproof(home.path(), &[command, "plan.toml", "-o", "json"]);
+        let told: Json = serde_json::from_str(&shown).expect("JSON stands on stdout");
+        assert_eq!((code, &told["exit_code"]), (Some(2), &2.into()), "{said}");
+        let problem = &told["problems"][0];
+        assert_eq!(
+            (&problem["file"], &problem["line"], &problem["column"]),
+            (&"plan.toml".into(), &9.into(), &1.into())
+        );
+        assert_eq!((&problem["code"], &problem["help"]), (&"E0204".into(), &"did you mean `replicas`?".into()));
+    }
+    fs::write(home.path().join("plan.toml"), PLAN.replace("replicas = 1", "replicas = 1\ncpu = 1")).expect("room");
+    let (code, shown, _) = rollproof(home.path(), &["check", "plan.toml", "-o", "json"]);
+    let told: Json = serde_json::from_str(&shown).expect("JSON stands on stdout");
+    assert_eq!(
+        (code, &told["problems"][0]["severity"], &told["problems"][0]["line"]),
+        (Some(0), &"warning".into(), &10.into())
+    );
+}
+
+#[test]
+fn files_as_people_write_them_are_read_or_refused_with_the_cause() {
+    let ask = |from: &str, to: &str| {
+        let home = home("plan.toml", &PLAN.replace(from, to));
+        rollproof(home.path(), &["run", "plan.toml", "--no-out"])
+    };
+    let (code, shown, _) = ask("to = \"1.15.7\"", "to = \"v1.15\"");
+    assert!(code == Some(1) && shown.contains("1.14.10 to 1.15.0"), "{shown}");
+    for (from, to, cause) in [
+        ("\"kops-1.15\"", "\u{201c}kops-1.15\u{201d}", "typographic"),
+        ("replicas = 1", "replicas = 8\ncpu = 1000", "pods find a node"),
+        ("replicas = 1", "replicas = 8\ncpu = 1000", "lack cpu"),
+    ] {
+        let (code, _, said) = ask(from, to);
+        assert!(code == Some(2) && said.contains(cause), "{to}: {said}");
+    }
+}
+
+/// A run that holds says nothing of a fault that did not happen in it.
+#[test]
+fn a_fault_whose_moment_never_comes_is_told() {
+    let fault = |at: &str| format!("{PLAN}\n[[fault]]\nkind = \"api-cut\"\nat = \"{at}\"\n");
+    let ask = |at: &str| {
+        let home = home("plan.toml", &fault(at));
+        rollproof(home.path(), &["run", "plan.toml", "--no-out"]).1
+    };
+    let missed = ask("20h");
+    assert!(missed.contains("  this fault never struck: api-cut, due at 20h\n"), "{missed}");
+    assert!(!ask("2m").contains("never struck"));
+}
+
+#[test]
+fn shells_and_man_learn_every_command() {
+    let home = home("plan.toml", PLAN);
+    for shell in ["bash", "zsh", "fish", "powershell", "elvish"] {
+        let (code, script, _) = rollproof(home.path(), &["completions", shell]);
+        assert!(code == Some(0) && script.contains("fidelity") && script.contains("time-budget"), "{shell}");
+    }
+    let (code, page, _) = rollproof(home.path(), &["man"]);
+    assert!(code == Some(0) && page.contains(".TH rollproof 1") && page.contains("rollproof\\-prove(1)"), "{page}");
+    let (code, page, _) = rollproof(home.path(), &["man", "run"]);
+    assert!(code == Some(0) && page.contains("rollproof\\-run") && page.contains("\\-\\-seed"), "{page}");
+    let (code, _, said) = rollproof(home.path(), &["man", "walk"]);
+    assert!(code == Some(2) && said.contains("commands are init, run, prove"), "{said}");
+}
+
+#[test]
+fn a_run_can_leave_nothing_behind() {
+    let home = home("plan.toml", PLAN);
+    let (code, shown, said) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
+    assert!(
+        code == Some(1) && shown.ends_with("\nreproduce: rollproof run plan.toml --seed 1\n") && said.is_empty(),
+        "{shown}{said}"
+    );
+    assert_eq!(fs::read_dir(home.path()).expect("it is there").count(), 1);
+}
+
+#[test]
+fn a_result_that_cannot_be_kept_is_shown_all_the_same() {
+    let home = home("plan.toml", PLAN);
+    fs::write(home.path().join("out"), "a file").expect("room");
+    for command in ["run", "prove"] {
+        let (code, shown, said) = rollproof(home.path(), &[command, "plan.toml", "--out", "out"]);
+        assert!(code == Some(5) && said.contains("error: cannot write `out`"), "{said}");
+        assert!(shown.starts_with("✗ REFUTED") && !shown.contains("out/"), "{shown}");
+        let (code, shown, _) = rollproof(home.path(), &[command, "plan.toml", "--out", "out", "-o", "json"]);
+        let read: Json = serde_json::from_str(&shown).expect("it is one document");
+        assert_eq!((code, &read["exit_code"], &read["verdict"]), (Some(5), &5.into(), &"refuted".into()));
+    }
+    let compare = ["compare", "plan.toml", "--strategies", "kops,kubeadm", "--seeds", "4", "--out", "out"];
+    let (code, shown, _) = rollproof(home.path(), &compare);
+    assert!(code == Some(5) && shown.contains("kubeadm"), "{shown}");
+    let (code, shown, _) = rollproof(home.path(), &["prove", "plan.toml", "--shard", "1/2", "--out", "out"]);
+    assert_eq!((code, shown.as_str()), (Some(5), ""), "a part is nothing but its files");
+}
+
+/// Without its time this proof would go on for days.
+#[test]
+fn a_proof_ends_with_its_time_and_what_is_accepted_of_it_is_marked_as_unfinished() {
+    let home = home("plan.toml", PLAN);
+    let endless = "prove book-ch18 --seeds 1000000000 --bound 0.00000001 --time-budget 300ms";
+    let words = format!("{endless} --baseline base.json --update-baseline");
+    let (_, shown, said) = rollproof(home.path(), &words.split(' ').collect::<Vec<_>>());
+    assert!(shown.contains("UNDECIDED") && shown.contains("the time was over"), "{shown}{said}");
+    let accepted = fs::read_to_string(home.path().join("base.json")).expect("it was written");
+    assert!(accepted.contains("\"unfinished\": true"), "{accepted}");
+}
+
+/// A node has two processors and 4 GiB here: what fits tells how amounts were understood.
+#[test]
+fn amounts_mean_what_they_mean_to_kubernetes() {
+    let fits = |resources: &str| {
+        let node = "count = 2\ncpu = \"2\"\nmemory = \"4Gi\"";
+        let plan = PLAN.replacen("count = 2", node, 1).replace("replicas = 1", &format!("replicas = 4\n{resources}"));
+        let home = home("plan.toml", &plan);
+        let (code, shown, said) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
+        assert!(code == Some(1) || said.contains("pods find a node"), "{resources}: {shown}{said}");
+        code == Some(1)
+    };
+    for same in ["cpu = \"800m\"", "cpu = \"0.8\"", "cpu = 800", "memory = \"1536Mi\"", "memory = \"1.5Gi\""] {
+        assert!(fits(same), "{same}");
+    }
+    for more in ["cpu = \"1100m\"", "cpu = \"1.1\"", "cpu = 1100", "memory = \"2200Mi\"", "memory = \"2.2Gi\""] {
+        assert!(!fits(more), "{more}");
+    }
+}
+
+/// Whoever forgets the traffic gets no verdict on users that passes for one.
+#[test]
+fn a_plan_without_clients_says_that_nobody_asks() {
+    let (apps, _) = PLAN.split_once("[[node_pool]]\nname = \"clients\"").expect("it is there");
+    let home = home("plan.toml", &format!("{apps}[strategy]\nname = \"kops-1.15\"\n"));
+    let (code, shown, _) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
+    assert!(code == Some(0) && shown.contains("→ Nobody sent a request, so none could be lost."), "{shown}");
+    let asked = ["prove", "plan.toml", "--faults", "0", "--bound", "0.1", "--out", "out"];
+    let (code, shown, _) = rollproof(home.path(), &asked);
+    assert!(code == Some(0) && shown.contains("→ Nobody sends requests here, so none can be lost"), "{shown}");
+    assert!(shown.contains("→ [app.web.traffic.users] with `from` and `rps`"), "{shown}");
+}

@@ -1,0 +1,145 @@
+//! From a stranger's files to a verdict, by the command.
+
+use std::io::Write;
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+/// A careful app: three pods, a budget, a probe, and a hook that waits until nobody sends any more.
+const WEB: &str = r#"
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      containers:
+      - name: web
+        image: nginx:1.27
+        env: [{name: PASSWORD, value: hunter2}]
+        readinessProbe: {httpGet: {path: /, port: 80}, periodSeconds: 5}
+        lifecycle: {preStop: {exec: {command: [sleep, "10"]}}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {selector: {app: web}, ports: [{port: 80}]}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: web}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
+"#;
+
+fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().expect("there is room");
+    for (name, text) in files {
+        let path = folder.path().join(name);
+        std::fs::create_dir_all(path.parent().expect("it is in a folder")).expect("there is room");
+        std::fs::write(path, text).expect("there is room");
+    }
+    folder
+}
+
+fn rollproof(at: &Path, words: &[&str], stdin: &str) -> Output {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_rollproof"));
+    command.args(words).current_dir(at).env_remove("ROLLPROOF_OUT").env_remove("ROLLPROOF_STRATEGY");
+    let mut child =
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+    child.stdin.take().expect("it has one").write_all(stdin.as_bytes()).expect("it listens");
+    child.wait_with_output().expect("it ends")
+}
+
+fn told(output: &Output) -> (i32, String, String) {
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    (output.status.code().expect("it ends by itself"), text(&output.stdout), text(&output.stderr))
+}
+
+#[test]
+fn manifests_run_from_a_file_a_folder_and_a_pipe_and_a_dropped_hook_refutes() {
+    let careless = WEB.replace("        lifecycle: {preStop: {exec: {command: [sleep, \"10\"]}}}\n", "");
+    let files = folder(&[("good/web.yaml", WEB), ("bad/web.yaml", &careless)]);
+    let prove = |what: &str, stdin: &str| {
+        let words = ["prove", what, "--to", "1.34", "--faults", "0", "--bound", "0.2"];
+        told(&rollproof(files.path(), &words, stdin))
+    };
+    for (what, stdin) in [("good/web.yaml", ""), ("good", ""), ("-", WEB)] {
+        let (code, out, err) = prove(what, stdin);
+        assert_eq!(code, 0, "{what}: {out}{err}");
+        assert!(err.contains("imported: 3 objects as 1 app on 3 machines"), "{err}");
+    }
+    let (code, out, _) = prove("bad", "");
+    assert!(code == 1 && out.contains("REFUTED"), "{out}");
+}
+
+#[test]
+fn the_scenario_that_is_printed_is_the_one_that_runs() {
+    let files = folder(&[("web.yaml", WEB)]);
+    let (code, scenario, said) = told(&rollproof(files.path(), &["import", "web.yaml", "--to", "1.34"], ""));
+    assert!(code == 0 && said.contains("     1  Deployment"), "{said}");
+    assert!(!scenario.contains("hunter2") && !said.contains("hunter2"));
+    let again = told(&rollproof(files.path(), &["import", "-f", "web.yaml", "--to", "1.34"], ""));
+    assert_eq!(again.1, scenario, "the same bytes");
+    std::fs::write(files.path().join("shop.toml"), &scenario).expect("there is room");
+    let hash = |what: &str| {
+        let (code, out, err) = told(&rollproof(files.path(), &["check", what, "--to", "1.34", "-o", "json"], ""));
+        assert_eq!(code, 0, "{err}");
+        serde_json::from_str::<serde_json::Value>(&out).expect("it is JSON")["scenario"]["hash"].clone()
+    };
+    assert_eq!(hash("shop.toml"), hash("web.yaml"));
+}
+
+#[test]
+fn strict_ends_in_1_and_json_has_each_value_with_its_origin() {
+    let files = folder(&[("web.yaml", WEB)]);
+    assert_eq!(told(&rollproof(files.path(), &["import", "web.yaml", "--strict"], "")).0, 1);
+    let (_, out, _) = told(&rollproof(files.path(), &["import", "web.yaml", "-o", "json", "--quiet"], ""));
+    let data: serde_json::Value = serde_json::from_str(&out).expect("it is JSON");
+    let values = data["values"].as_array().expect("a list");
+    let replicas = values.iter().find(|value| value["key"] == "replicas").expect("it is there");
+    assert_eq!((&replicas["origin"], &replicas["place"]), (&"taken".into(), &"web.yaml:6".into()));
+}
+
+#[test]
+fn files_that_cannot_be_used_end_in_2_with_their_place_and_a_way_out() {
+    let files = folder(&[
+        ("chart/Chart.yaml", "name: web\n"),
+        ("bad.yaml", "kind: Pod\nspec:\n\tx: 1\n"),
+        ("values.yaml", "replicaCount: 3\n"),
+        ("large.yaml", &WEB.replace("env:", "resources: {requests: {cpu: 9}}\n        env:")),
+        (
+            "nodes.yaml",
+            "apiVersion: v1\nkind: Node\nmetadata: {name: a}\nstatus: {allocatable: {cpu: 2, memory: 4Gi}}\n",
+        ),
+        ("empty/readme.txt", "nothing\n"),
+        (&format!("deep/{}web.yaml", "in/".repeat(40)), WEB),
+    ]);
+    for (words, wanted) in [
+        (&["import", "chart"][..], "helm template chart"),
+        (&["run", "bad.yaml"], "bad.yaml:3:"),
+        (&["run", "values.yaml"], "no object of Kubernetes"),
+        (&["import", "none.yaml"], "none.yaml: error"),
+        (&["import", "empty"], "no YAML or JSON is in the folder"),
+        (&["run", "deep"], "more than 32 folders inside one another"),
+        (&["run", "large.yaml", "nodes.yaml"], "no machine it may run on has more than 2000"),
+        (&["import", "values.yaml", "--to", "next"], "is no version"),
+    ] {
+        let (code, _, said) = told(&rollproof(files.path(), words, ""));
+        assert!(code == 2 && said.contains(wanted), "{words:?}: {code} {said}");
+    }
+}
+
+/// A link may lead back to where it stands, or to a whole disk.
+#[test]
+#[cfg(unix)]
+fn links_to_folders_are_told_and_not_followed_and_no_device_is_read() {
+    let files = folder(&[("apps/web.yaml", WEB)]);
+    std::os::unix::fs::symlink(files.path(), files.path().join("apps/back")).expect("links work");
+    std::os::unix::fs::symlink("/dev/zero", files.path().join("apps/endless.yaml")).expect("links work");
+    let (code, _, said) = told(&rollproof(files.path(), &["import", "apps"], ""));
+    assert!(code == 0 && said.contains("apps/back: warning") && said.contains("name that folder, too"), "{said}");
+    let (code, _, said) = told(&rollproof(files.path(), &["import", "apps/endless.yaml"], ""));
+    assert!(code == 2 && said.contains("a device, and no file"), "{said}");
+}

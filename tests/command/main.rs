@@ -1,0 +1,23 @@
+//! The command, and what it shows and writes.
+//!
+//! They are one program: what they share is compiled once, and no core waits for the slowest test of a file.
+#![cfg(feature = "cli")]
+
+#[path = "../common/mod.rs"]
+mod common;
+
+mod bad_inputs;
+mod baseline;
+mod cli;
+mod everyday;
+mod formats;
+mod guide;
+mod import;
+mod labs;
+mod page;
+mod parts;
+mod prove;
+mod prove_command;
+mod rare;
+mod released;
+mod result_schema;

@@ -1,0 +1,180 @@
+//! Parts that several processes make, and what `merge` makes of them: the bytes of one process, or an answer.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Output;
+
+use crate::common;
+
+/// It gives itself no name: that is the file's.
+const PLAN: &str = r#"schema = 1
+[cluster]
+version = { from = "1.14.10", to = "1.15.7" }
+[cluster.control_plane]
+replicas = 3
+zones = 3
+[strategy]
+name = "kops-1.15"
+"#;
+
+const COMPARE: &str = "compare plan.toml --set cluster.control_plane.zones=1 --vary cluster.control_plane.replicas=3,5 \
+                       --seeds 70";
+const PROVE: &str = "prove plan.toml --laws etcd-quorum --faults 0 --bound 0.1 --seeds 50";
+
+/// A folder with the plan.
+fn home() -> tempfile::TempDir {
+    let home = tempfile::tempdir().expect("there is room");
+    std::fs::write(home.path().join("plan.toml"), PLAN).expect("there is room");
+    home
+}
+
+fn ran(home: &Path, words: &str) -> Output {
+    common::rollproof().args(words.split_whitespace()).current_dir(home).output().expect("it starts")
+}
+
+/// What it says on stderr where it refuses.
+fn refused(home: &Path, words: &str) -> String {
+    let ended = ran(home, words);
+    let said = String::from_utf8_lossy(&ended.stderr).into_owned();
+    assert_eq!((ended.status.code(), ended.stdout.len()), (Some(2), 0), "{words}: {said}");
+    assert!(said.contains("  help: "), "{said}");
+    said
+}
+
+fn done(home: &Path, words: &str) -> String {
+    let ended = ran(home, words);
+    let said = String::from_utf8_lossy(&ended.stderr).into_owned();
+    assert_eq!(ended.status.code(), Some(0), "{words}: {said}");
+    said
+}
+
+/// All files below a folder, by their paths in it.
+fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut found = BTreeMap::new();
+    for entry in std::fs::read_dir(folder).expect("it is there").flatten() {
+        let (path, name) = (entry.path(), PathBuf::from(entry.file_name()));
+        if path.is_dir() {
+            found.extend(files(&path).into_iter().map(|(inside, bytes)| (name.join(inside), bytes)));
+        } else {
+            found.insert(name, std::fs::read(&path).expect("it can be read"));
+        }
+    }
+    found
+}
+
+/// The folder of a part.
+fn part(home: &Path, out: &str, number: u32) -> PathBuf {
+    let inside = std::fs::read_dir(home.join(out).join("plan")).expect("it is there").flatten();
+    let named = |path: &PathBuf| path.to_string_lossy().contains(&format!("-part-{number}-of-"));
+    inside.map(|entry| entry.path()).find(named).expect("the part is there")
+}
+
+/// The same words for one process and for three parts, the second of which is made by the command that its absence gives.
+fn parts_give_the_bytes_of_one(words: &str) {
+    let home = home();
+    let home = home.path();
+    for number in [1, 3] {
+        done(home, &format!("{words} --shard {number}/3 --out parts"));
+    }
+    let said = refused(home, "merge parts --out joined");
+    assert!(said.contains("of 3 parts these are missing: 2"), "{said}");
+    let (_, command) = said.split_once("`rollproof ").expect("it says how to make it");
+    done(home, &command.replace("\\\n", "").replace('`', ""));
+    // Of other processes only the parts are needed.
+    std::fs::rename(home.join("plan.toml"), home.join("gone")).expect("it can be moved");
+    let joined = ran(home, "merge parts --out joined");
+    std::fs::rename(home.join("gone"), home.join("plan.toml")).expect("it can be moved");
+    let whole = ran(home, &format!("{words} --out whole"));
+    assert_eq!((joined.status.code(), joined.stdout.len()), (whole.status.code(), whole.stdout.len()));
+    let paths = |bytes: &[u8], out: &str| String::from_utf8_lossy(bytes).replace(out, "OUT");
+    assert_eq!(paths(&joined.stdout, "joined"), paths(&whole.stdout, "whole"));
+    let [joined, whole] = ["joined", "whole"].map(|out| files(&home.join(out)));
+    assert_eq!(joined.keys().collect::<Vec<_>>(), whole.keys().collect::<Vec<_>>());
+    assert!(whole.len() > 4);
+    for (path, bytes) in &whole {
+        assert_eq!(paths(&joined[path], "joined"), paths(bytes, "whole"), "{}", path.display());
+    }
+}
+
+#[test]
+fn parts_of_a_comparison_are_joined_into_the_bytes_of_one() {
+    parts_give_the_bytes_of_one(COMPARE);
+}
+
+#[test]
+fn parts_of_a_proof_whose_plan_is_named_after_its_file_are_joined_into_the_bytes_of_one() {
+    parts_give_the_bytes_of_one(PROVE);
+}
+
+#[test]
+fn a_part_that_was_killed_is_missing_and_goes_on_where_it_was() {
+    let home = home();
+    let home = home.path();
+    let words = format!("{COMPARE} --shard 1/1 --out parts");
+    done(home, &words);
+    let folder = part(home, "parts", 1);
+    let whole = files(&folder);
+    // What a kill leaves: no note, and a line that ends in its middle.
+    std::fs::remove_file(folder.join("part.json")).expect("it is there");
+    let state = folder.join("state.jsonl");
+    std::fs::write(&state, &whole[Path::new("state.jsonl")][..5000]).expect("it can be cut");
+    assert!(refused(home, "merge parts").contains("no whole part is there"));
+    let said = done(home, &words);
+    assert!(said.contains("goes on where an earlier comparison was"), "{said}");
+    assert_eq!(files(&folder), whole);
+}
+
+#[test]
+fn parts_that_do_not_belong_together_are_refused_with_their_places_and_what_differs() {
+    let home = home();
+    let home = home.path();
+    done(home, &format!("{COMPARE} --shard 1/2 --out one"));
+    done(home, &format!("{COMPARE} --confidence 0.9 --shard 2/2 --out confidence"));
+    done(home, &format!("{COMPARE} --shard 2/3 --out thirds"));
+    done(home, &format!("{PROVE} --shard 2/2 --out proof"));
+    let differ = [
+        ("confidence", "differ in confidence"),
+        ("thirds", "of 2 parts, one of 3"),
+        ("proof", "one is a proof, one a"),
+    ];
+    for (other, why) in differ {
+        let said = refused(home, &format!("merge one {other} --out joined"));
+        assert!(
+            said.contains("`one/plan/") && said.contains(&format!("`{other}/plan/")) && said.contains(why),
+            "{said}"
+        );
+    }
+    assert!(!home.join("joined").exists(), "nothing is written");
+}
+
+#[test]
+fn parts_of_another_model_are_refused_though_they_agree_with_one_another() {
+    let home = home();
+    let home = home.path();
+    for (words, of) in [(COMPARE, "comparison"), (PROVE, "proof")] {
+        for number in [1, 2] {
+            done(home, &format!("{words} --shard {number}/2 --out {of}"));
+            let state = part(home, of, number).join("state.jsonl");
+            let text = std::fs::read_to_string(&state).expect("it is there");
+            let (before, model) = text.split_once("\"model\":\"").expect("it says which model");
+            std::fs::write(&state, format!("{before}\"model\":\"0{model}")).expect("it can be written");
+        }
+        let said = refused(home, &format!("merge {of} --out joined"));
+        assert!(said.contains("made by another rollproof: they differ in model"), "{said}");
+    }
+    assert!(!home.join("joined").exists(), "nothing is written");
+}
+
+#[test]
+fn a_part_whose_files_are_damaged_is_named() {
+    let home = home();
+    let home = home.path();
+    done(home, &format!("{COMPARE} --shard 1/1 --out parts"));
+    let folder = part(home, "parts", 1);
+    let note = std::fs::read_to_string(folder.join("part.json")).expect("it is there");
+    std::fs::write(folder.join("part.json"), note.replace("schema = 1", "schema = 99")).expect("it can be written");
+    assert!(refused(home, "merge parts --out joined").contains("part.json"));
+    std::fs::remove_file(folder.join("state.jsonl")).expect("it is there");
+    assert!(refused(home, "merge parts --out joined").contains("state.jsonl"));
+    assert!(refused(home, "merge nowhere --out joined").contains("no whole part is there"));
+}

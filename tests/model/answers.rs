@@ -1,0 +1,257 @@
+//! Answers that people act on: what a plan is blamed for, what it is not, and advice that does what it says.
+
+use std::sync::Arc;
+
+use rollproof::prove::advise::{Advice, Question, advise};
+use rollproof::prove::{Ask, NoJournal, Work, ask, prove};
+use rollproof::scenario::{self, Scenario, shipped};
+use rollproof::sim::outcome::{UpgradeResult, Verdict};
+
+use crate::common;
+use crate::common::run;
+
+/// Three nodes and a pool of clients under today's Kubernetes, with an app that keeps its users and what is asked beside.
+fn cluster(strategy: &str, more: &str) -> Scenario {
+    let text = format!(
+        "schema = 1\nname = \"shop\"\n[cluster]\nversion = {{ from = \"1.33.1\", to = \"1.34.0\" }}\n\
+         [[node_pool]]\nname = \"workers\"\ncount = 4\n\
+         [[node_pool]]\nname = \"clients\"\ncount = 1\nupgrade = false\nruns_apps = false\nin_load_balancer = false\n\
+         [app.web]\nreplicas = 2\nreadiness = {{}}\npre_stop = \"15s\"\non_sigterm = \"drain\"\nspread = \"hosts\"\n\
+         pdb = {{ max_unavailable = 1 }}\ntraffic.users = {{ from = \"pool:clients\", rps = 50 }}\n\
+         [strategy]\nname = \"{strategy}\"\n{more}"
+    );
+    changed(&text, &[])
+}
+
+fn changed(text: &str, sets: &[&str]) -> Scenario {
+    let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
+    scenario::parse("shop.toml", text, &sets, None).unwrap_or_else(|refused| panic!("{refused}\n{text}"))
+}
+
+fn with_work<T>(ask: impl FnOnce(&mut Work<'_>) -> T) -> T {
+    let stop = std::sync::atomic::AtomicBool::new(false);
+    ask(&mut Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal })
+}
+
+fn advised(plan: &Scenario, keep: &[&str]) -> Advice {
+    let mut question = Question::default();
+    (question.seeds, question.keep) = (20, keep.iter().map(|path| (*path).to_owned()).collect());
+    with_work(|work| advise(plan, &question, work)).expect("it ends")
+}
+
+#[test]
+fn a_cluster_at_rest_loses_nothing() {
+    let mut looked_at = 0;
+    for shipped in shipped::ALL {
+        let sets = ["limits.horizon=\"8m\"".to_owned()];
+        let Ok(mut plan) = scenario::parse("rest.toml", shipped.text, &sets, Some("none")) else { continue };
+        // Whoever upgrades it, its masters are nodes or are not.
+        let own = scenario::parse("own.toml", shipped.text, &[], None).expect("it ships");
+        Arc::make_mut(&mut plan.spec).control_plane.managed = own.spec.control_plane.managed;
+        // An app that gets a new template is not at rest.
+        if plan.spec.apps.iter().any(|app| app.restart_at.is_some()) {
+            continue;
+        }
+        plan.faults.clear();
+        plan.rollouts.clear();
+        plan.beside.clear();
+        let outcome = run(&plan, 1);
+        let seen = (outcome.requests.lost, outcome.requests.exposed_s);
+        assert_eq!(seen, (0, 0.0), "{}: {:?}", shipped.name, outcome.requests.by_app);
+        looked_at += 1;
+    }
+    assert!(looked_at > 20, "{looked_at}");
+}
+
+#[test]
+fn a_limit_that_never_binds_changes_nothing() {
+    let plan = cluster("eks-managed", "");
+    let text = scenario::document(&plan).replace("pre_stop = \"15s\"\n", "");
+    let without = run(&changed(&text, &[]), 3);
+    let with = run(&changed(&text, &["app.web.concurrency=1000000"]), 3);
+    assert!(without.requests.lost > 0, "there is something that could change");
+    assert_eq!(with.requests, without.requests);
+}
+
+#[test]
+fn an_app_without_users_that_does_not_come_back_refutes() {
+    let bare = "[app.worker]\nkind = \"Pod\"\n";
+    let outcome = run(&cluster("eks-managed", bare), 1);
+    assert_eq!(outcome.verdict, Verdict::Refuted);
+    let reason = outcome.reasons.iter().find(|reason| reason.law == "availability").expect("it breaks");
+    assert!(reason.message.contains("worker has 0 of 1 pods"), "{}", reason.message);
+    assert_eq!(
+        run(&cluster("eks-managed", "[app.worker]\n"), 1).verdict,
+        Verdict::Holds,
+        "a Deployment's pod comes back"
+    );
+}
+
+#[test]
+fn what_comes_back_late_is_no_stall() {
+    for lasting in ["20m", "33m", "36m", "2h"] {
+        let fault = format!("[[fault]]\nkind = \"quota-refused\"\nat = \"9m\"\nlasting = \"{lasting}\"\n");
+        let outcome = run(&cluster("gke-surge", &fault), 1);
+        assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{lasting}: {:?}", outcome.upgrade.blocker);
+    }
+}
+
+#[test]
+fn a_key_of_an_objective_for_faults_leaves_the_others_as_they_are_without_it() {
+    let of = |keys: &str| cluster("kops", &format!("[objective.faults.1]\n{keys}")).objective_with_faults[0].1.clone();
+    let (empty, quorum) = (of(""), of("quorum_breaks = 2\n"));
+    assert_eq!((empty.max_lost, quorum.quorum_breaks), (None, Some(2)));
+    assert_eq!((quorum.max_lost, quorum.completion), (empty.max_lost, empty.completion));
+    assert_eq!(of("max_lost = 3\n").completion, empty.completion);
+}
+
+fn asked(kinds: &[&str]) -> Ask {
+    let kinds: Vec<String> = kinds.iter().map(|kind| (*kind).to_owned()).collect();
+    let kinds = ask::kinds(&kinds).expect("kinds");
+    Ask { faults: 1, kinds, laws: None, seeds: 20, bound: 0.2, confidence: 0.9, statics: false, faults_per_hour: None }
+}
+
+#[test]
+fn a_plan_does_not_answer_for_what_a_fault_costs_on_any_day() {
+    let plan = cluster("none", "[limits]\nhorizon = \"20m\"\n");
+    let proof = with_work(|work| prove(&plan, &asked(&["node-power-off", "pod-delete"]), work)).expect("it ends");
+    assert_eq!(proof.verdict, Verdict::Holds, "{}", proof.finding);
+    let day = proof.quiet_day.iter().find(|day| day.faults == "node-power-off").expect("it costs something");
+    assert!((30.0..240.0).contains(&day.exposed_s) && !day.lasts, "{day:?}");
+}
+
+#[test]
+fn a_plan_answers_for_what_it_adds_and_the_smaller_problem_holds_without_its_fault() {
+    // Without a hook for the pod that is left, a machine that dies while the other is drained takes the last one.
+    let plan = changed(&scenario::document(&cluster("kops", "")).replace("count = 4", "count = 2"), &[]);
+    let proof = with_work(|work| prove(&plan, &asked(&["node-power-off"]), work)).expect("it ends");
+    assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
+    let found = proof.counterexample.expect("a refutation has one");
+    assert!(proof.finding.contains(&found.plans_own.message), "the headline speaks of this plan: {}", proof.finding);
+    let small = changed(&found.scenario, &[]);
+    assert_eq!((run(&small, found.seed).verdict, small.faults.len()), (Verdict::Refuted, 1));
+    let mut calm = small;
+    calm.faults.clear();
+    calm.objective = plan.objective.clone();
+    assert_eq!(run(&calm, found.seed).verdict, Verdict::Holds, "{}", found.scenario);
+}
+
+#[test]
+fn advice_applied_does_what_it_says() {
+    for strategy in ["eks-managed", "gke-surge", "kops"] {
+        let careless = scenario::document(&cluster(strategy, ""))
+            .replace("pre_stop = \"15s\"\n", "")
+            .replace("on_sigterm = \"drain\"\n", "")
+            .replace("readiness = {}\n", "");
+        let plan = changed(&careless, &["app.web.replicas=1"]);
+        let advice = advised(&plan, &[]);
+        assert!(advice.before.failing > 0 && advice.holds() && !advice.changes.is_empty(), "{strategy}: {advice:#?}");
+        let applied = changed(&advice.document, &[]);
+        for seed in 1..=20 {
+            assert_eq!(run(&applied, seed).verdict, Verdict::Holds, "{strategy}, seed {seed}");
+        }
+        for change in &advice.changes {
+            assert!(change.without.failing > 0, "{strategy}: {} is needed", change.path);
+        }
+    }
+}
+
+#[test]
+fn a_cluster_that_is_never_healthy_gets_no_advice_and_no_verdict() {
+    let plan = changed(&scenario::document(&cluster("kops", "")), &["app.web.cpu=1900", "app.web.replicas=9"]);
+    let failed = with_work(|work| advise(&plan, &Question::default(), work)).expect_err("its pods find no room");
+    assert!(failed.to_string().contains("never became healthy"), "{failed}");
+}
+
+#[test]
+fn a_search_for_advice_ends_when_it_is_told_to() {
+    let stop = std::sync::atomic::AtomicBool::new(true);
+    let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let ended = advise(&cluster("kops", ""), &Question::default(), &mut work);
+    assert!(matches!(ended, Err(rollproof::prove::Failed::Stopped)), "{ended:?}");
+}
+
+#[test]
+fn advice_leaves_what_it_is_told_to_keep() {
+    let plan = scenario::document(&cluster("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
+    let free = advised(&changed(&plan, &[]), &[]);
+    assert!(free.changes.iter().any(|change| change.path == "app.web.pre_stop"), "{free:#?}");
+    let bound = advised(&changed(&plan, &[]), &["app.web"]);
+    assert!(bound.changes.iter().all(|change| !change.path.starts_with("app.web")), "{bound:#?}");
+    assert!(!bound.holds() && !bound.remains.is_empty());
+}
+
+/// Source: kubernetes `attach_detach_controller.go`, Multi-Attach error.
+#[test]
+fn two_pods_with_one_volume_on_two_nodes_are_never_healthy() {
+    let plan = cluster("kops", "[app.ci]\nreplicas = 2\nspread = \"one-per-host\"\nvolume = {}\n");
+    let plan = changed(&scenario::document(&plan), &["node_pool.workers.zones=1"]);
+    let ran = rollproof::sim::run(&plan, 1, rollproof::sim::Watch::default());
+    let error = ran.map(|_| "it runs").expect_err("the second pod waits for ever").to_string();
+    assert!(error.contains("their one volume is attached to the node of another"), "{error}");
+}
+
+#[test]
+fn where_one_pod_has_one_volume_advice_says_what_stands_in_the_way() {
+    let database = "[app.db]\nreadiness = {}\nvolume = {}\ntraffic.users = { from = \"pool:clients\", rps = 10 }\n";
+    let advice = advised(&cluster("eks-managed", database), &[]);
+    assert!(!advice.holds());
+    assert!(advice.changes.iter().all(|change| change.path != "app.db.replicas"), "{advice:#?}");
+    let remains = advice.remains.iter().find(|remains| remains.of == "db").expect("it remains");
+    assert!(remains.why.contains("has a volume"), "{}", remains.why);
+}
+
+/// A kubelet whose link breaks between what it has posted and what it would have heard of that puts its pod's mark right all
+/// the same once it is back.
+#[test]
+fn a_pod_that_became_ready_just_before_its_machine_was_cut_off_is_ready_again_after_it() {
+    let text = scenario::document(&cluster("none", "[limits]\nhorizon = \"15m\"\n"));
+    let alone = ["app.web.replicas=1", "app.web.restart_at=\"2m\""];
+    let calm = common::finished(&changed(&text, &alone), 1, true);
+    let ready = |record: &&rollproof::observe::trace::Record| {
+        record.at.secs_f64() > 121.0
+            && matches!(record.fact, rollproof::world::fact::Fact::PodReady { ready: true, .. })
+    };
+    let records = calm.trace.expect("it was asked for").records;
+    let at = records.iter().find(ready).expect("the new pod").at.nanos() / 1_000_000;
+    for (machine, after) in (1..=4).flat_map(|machine| (0..30).step_by(3).map(move |after| (machine, after))) {
+        let cut = format!("fault=[{{kind=\"node-link-cut\",target=\"workers-{machine}\",at=\"{}ms\"}}]", at + after);
+        let outcome = run(&changed(&text, &[alone[0], alone[1], &cut]), 1);
+        let lasting = outcome.reasons.iter().find(|reason| reason.law == "availability");
+        assert!(lasting.is_none(), "workers-{machine}, {after} ms after it was Ready: {lasting:?}");
+    }
+}
+
+#[test]
+fn a_path_to_keep_that_leads_nowhere_is_answered_with_the_nearest() {
+    let plan = cluster("eks-managed", "");
+    let mut question = Question::default();
+    question.keep = ["app.web.replcas", "strategy", "app.web", "app.web.load_balancer.external_traffic_policy", "app"]
+        .map(str::to_owned)
+        .to_vec();
+    let unknown = question.unknown(&plan);
+    assert_eq!(unknown.len(), 1, "{unknown:?}");
+    assert!(unknown[0].contains("did you mean `app.web.replicas`?"), "{unknown:?}");
+}
+
+#[test]
+fn a_proof_ends_with_the_batch_that_refutes() {
+    let careless = scenario::document(&cluster("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
+    let asked = Ask { faults: 0, seeds: 100_000, bound: 0.05, ..asked(&[]) };
+    let proof = with_work(|work| prove(&changed(&careless, &[]), &asked, work)).expect("it ends");
+    let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
+    assert_eq!(proof.verdict, Verdict::Refuted);
+    assert!(runs < 2_000, "{runs} runs, though the first ones refute");
+}
+
+#[test]
+fn a_strategys_cloud_decides_what_the_scenario_leaves_open_and_the_report_says_so() {
+    let balanced = "[app.shop]\nservice = \"LoadBalancer\"\n";
+    let of = |strategy: &str| run(&cluster(strategy, balanced), 1).presets.join(", ");
+    assert!(of("gke-surge").contains("load balancers of Services `google`"), "{}", of("gke-surge"));
+    assert!(of("aks-rolling").contains("load balancers of Services `azure`"), "{}", of("aks-rolling"));
+    assert!(of("gke-surge").contains("machines `gce`"), "{}", of("gke-surge"));
+    assert_eq!(of("kops"), "");
+    let own = run(&cluster("gke-surge", "[app.shop]\nservice = \"LoadBalancer\"\nload_balancer = \"nlb\"\n"), 1);
+    assert!(!own.presets.join(", ").contains("Services"), "the user's own wins: {:?}", own.presets);
+}

@@ -1,0 +1,30 @@
+//! Whole runs and proofs through the library.
+//!
+//! They are one program: what they share is compiled once, and no core waits for the slowest test of a file.
+
+#[path = "../common/mod.rs"]
+mod common;
+
+mod answers;
+mod api;
+mod balancers;
+mod by_hand;
+mod causes;
+mod control_planes;
+mod cost;
+mod coverage;
+mod delivery;
+mod determinism;
+mod faults;
+mod flaws;
+mod ingress;
+mod machines;
+mod manifests;
+mod probes;
+mod public_cases;
+mod rollouts;
+mod sanity;
+mod shipped;
+mod tools;
+mod versions;
+mod webhooks;

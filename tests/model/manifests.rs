@@ -1,0 +1,348 @@
+//! What users' manifests say of where pods may run and of what a drain may do with them: several pools, bare pods, Jobs,
+//! data and disks of one node.
+
+use rollproof::prove::checks::all;
+use rollproof::scenario::{self, Scenario, resolved, schema};
+use rollproof::sim::Finished;
+use rollproof::sim::outcome::UpgradeResult;
+use rollproof::world::fact::Fact;
+
+use crate::common::finished;
+
+/// Three pools of two workers each, these apps, and nobody who upgrades anything.
+fn cluster(apps: &str, overrides: &[&str]) -> Scenario {
+    match read(apps, overrides) {
+        Ok(scenario) => scenario,
+        Err(refused) => panic!("{refused}"),
+    }
+}
+
+fn read(apps: &str, overrides: &[&str]) -> Result<Scenario, String> {
+    let head = "\
+schema = 1
+[cluster]
+version = { from = \"1.29.4\", to = \"1.29.4\" }
+[[node_pool]]
+name = \"workers\"
+count = 2
+[[node_pool]]
+name = \"gpu\"
+count = 2
+[[node_pool]]
+name = \"spare\"
+count = 2
+[strategy]
+name = \"none\"
+[limits]
+horizon = \"2h\"
+tail = \"10s\"
+";
+    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
+    scenario::parse("manifests.toml", &format!("{head}{apps}"), &overrides, None).map_err(|refused| refused.to_string())
+}
+
+/// Workers are replaced one after another.
+const ROLL: [&str; 2] =
+    ["cluster.version.to=\"1.29.5\"", "strategy={ name = \"kops\", instance_groups = \"workers\" }"];
+
+/// The machine of each pod of an app that ever had one, by its label.
+fn hosts<'f>(finished: &'f Finished, app: &'f str) -> Vec<&'f str> {
+    let trace = finished.trace.as_ref().expect("asked for");
+    let pods = trace.names.pods.entries().filter(|(pod, _)| trace.names.apps[trace.names.app_of[*pod]] == app);
+    pods.filter_map(|(pod, _)| Some(trace.names.nodes[trace.hosts[pod]?].as_str())).collect()
+}
+
+/// Source: kubernetes nodeAffinity, `In` with several values; a DaemonSet has one pod on each node that it suits.
+#[test]
+fn pods_run_in_any_of_their_pools_and_in_no_other() {
+    let apps = "\
+[app.web]
+replicas = 6
+pool = [\"workers\", \"gpu\"]
+[app.agent]
+kind = \"DaemonSet\"
+pool = [\"gpu\", \"spare\"]
+[app.all]
+replicas = 6
+spread = \"hosts\"
+";
+    let finished = finished(&cluster(apps, &ROLL), 1, true);
+    assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
+    let count = |app, pool: &str| hosts(&finished, app).iter().filter(|host| host.starts_with(pool)).count();
+    assert!(count("web", "workers") > 0 && count("web", "gpu") > 0, "{:?}", hosts(&finished, "web"));
+    assert_eq!((count("web", "spare"), count("web", "master")), (0, 0));
+    assert_eq!((count("agent", "workers"), count("agent", "gpu"), count("agent", "spare")), (0, 2, 2));
+    assert!(count("all", "spare") > 0, "an app that asks for as much and names no pool is another class");
+}
+
+#[test]
+fn one_pool_or_several_are_read_printed_and_described_alike() {
+    let several = cluster("[app.web]\npool = [\"gpu\", \"workers\"]\n", &[]);
+    let web = several.spec.apps.iter().next().expect("one app");
+    let pools: Vec<u32> = web.pool.iter().chain(&web.more_pools).map(|pool| pool.0).collect();
+    assert_eq!(pools, [0, 1], "in the scenario's order");
+    let one = |text| cluster(text, &[]).spec;
+    assert_eq!(one("[app.web]\npool = [\"gpu\"]\n"), one("[app.web]\npool = \"gpu\"\n"));
+    assert_reads_back(&several);
+    for (pool, said) in [
+        ("[\"gpu\", \"worker\"]", "`app.web.pool[1]`: there is no node pool `worker`"),
+        ("[\"gpu\", \"gpu\"]", "`gpu` is there twice"),
+        ("[]", "the list has no name"),
+        ("3", "must be a name in quotes or a list of names"),
+    ] {
+        let refused = read(&format!("[app.web]\npool = {pool}\n"), &[]).map(|_| ()).expect_err(pool);
+        assert!(refused.contains(said) && refused.matches("error[").count() == 1, "{pool}: {refused}");
+    }
+}
+
+/// `kubectl drain` of one node, with these settings.
+fn drained(apps: &str, settings: &str) -> Finished {
+    let drain = format!("strategy={{ name = \"kubectl-drain\", nodes = \"busiest\", start = \"1m\"{settings} }}");
+    finished(
+        &cluster(apps, &[&drain, "node_pool=[{ name = \"workers\", count = 2 }]", "limits.horizon=\"1h\""]),
+        1,
+        true,
+    )
+}
+
+/// When pods of an app were created and gone in the run.
+fn comings(finished: &Finished, app: &str) -> (Vec<f64>, Vec<f64>) {
+    let trace = finished.trace.as_ref().expect("asked for");
+    let (mut created, mut gone) = (Vec::new(), Vec::new());
+    for record in &trace.records {
+        let (pod, times) = match record.fact {
+            Fact::PodCreated { pod } => (pod, &mut created),
+            Fact::PodDeleting { pod } => (pod, &mut gone),
+            _ => continue,
+        };
+        if trace.names.apps[trace.names.app_of[pod]] == app {
+            times.push(record.at.secs_f64());
+        }
+    }
+    (created, gone)
+}
+
+const BARE: &str = "[app.tool]\nkind = \"Pod\"\nreplicas = 4\n";
+
+/// Source: kubectl `pkg/drain/filters.go` unreplicatedFilter: nothing is evicted, others' pods neither.
+#[test]
+fn kubectl_refuses_a_node_with_bare_pods_before_it_evicts_anything() {
+    let apps = format!("{BARE}[app.web]\nreplicas = 4\n");
+    let refused = drained(&apps, "").outcome;
+    assert_eq!((refused.upgrade.result, refused.pods.moves), (UpgradeResult::Failed, 0));
+    let why = refused.upgrade.blocker.unwrap_or_default();
+    assert!(why.contains("Pods that declare no controller (use --force to override): tool-"), "{why}");
+    assert_eq!(why.matches("--force").count(), 1, "one reason for all its pods: {why}");
+    let forced = drained(&apps, ", force = true");
+    assert_eq!(forced.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", forced.outcome.upgrade.blocker);
+    let (created, gone) = comings(&forced, "tool");
+    assert!(created.is_empty() && !gone.is_empty(), "nobody makes them anew");
+    let (created, gone) = comings(&forced, "web");
+    assert_eq!(created.len(), gone.len(), "a Deployment does");
+}
+
+/// Source: the same file: localStorageFilter comes first, and the first filter that holds a pod back speaks for it.
+#[test]
+fn kubectl_refuses_data_in_an_empty_dir_unless_it_may_delete_it() {
+    let apps = format!("{BARE}[app.cache]\nreplicas = 4\nlocal_data = true\n");
+    let why = drained(&apps, "").outcome.upgrade.blocker.unwrap_or_default();
+    assert!(why.contains("--force") && why.contains("--delete-emptydir-data"), "both at once: {why}");
+    let both = format!("{BARE}local_data = true\n");
+    let why = drained(&both, "").outcome.upgrade.blocker.unwrap_or_default();
+    assert!(why.contains("--delete-emptydir-data") && !why.contains("--force"), "{why}");
+    let taken = drained("[app.cache]\nreplicas = 4\nlocal_data = true\n", ", delete_emptydir_data = true");
+    assert_eq!(taken.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", taken.outcome.upgrade.blocker);
+    // A DaemonSet's pods are left alone before anybody looks at their data.
+    let agent = "[app.agent]\nkind = \"DaemonSet\"\nlocal_data = true\n";
+    assert_eq!(drained(agent, ", ignore_daemonsets = true").outcome.upgrade.result, UpgradeResult::Completed);
+}
+
+/// Source: kubernetes `job_controller.go` isPodFailed, DefaultJobPodFailureBackOff: a pod that is deleted has failed, and
+/// the next one comes 10 s later.
+#[test]
+fn a_job_makes_its_pods_anew_after_a_pause() {
+    let finished = drained("[app.batch]\nkind = \"Job\"\nspread = \"together\"\n", "");
+    assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
+    let (created, gone) = comings(&finished, "batch");
+    let ([created], [gone]) = (&created[..], &gone[..]) else { panic!("{created:?} {gone:?}") };
+    assert!((10.0..12.0).contains(&(created - gone)), "{created} after {gone}");
+}
+
+/// Source: Kubernetes documentation, "Upgrading Linux nodes": `kubectl drain <node> --ignore-daemonsets`; kops
+/// `pkg/instancegroups/instancegroups.go` sets all flags.
+#[test]
+fn a_manual_that_drains_without_flags_stops_where_a_tool_goes_on() {
+    let upgrade = |strategy: &str| {
+        let strategy = format!("strategy={{ {strategy} }}");
+        let plan = cluster(BARE, &["cluster.version.to=\"1.29.5\"", &strategy]);
+        (finished(&plan, 1, false).outcome, all(&plan))
+    };
+    let (by_the_book, found) = upgrade("name = \"kubeadm\"");
+    let why = by_the_book.upgrade.blocker.unwrap_or_default();
+    assert!(by_the_book.upgrade.result == UpgradeResult::Failed && why.contains("--force"), "{why}");
+    let rule = found.iter().find(|finding| finding.rule == "drain-refuses-pods").expect("said before any run");
+    assert!(rule.message.contains("`tool`") && rule.help.contains("strategy.force = true"), "{rule:?}");
+    for strategy in ["name = \"kubeadm\", force = true", "name = \"kops\""] {
+        let (outcome, found) = upgrade(strategy);
+        assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{strategy}: {:?}", outcome.upgrade.blocker);
+        let rules: Vec<&str> = found.iter().map(|finding| finding.rule).collect();
+        assert!(rules.contains(&"no-controller") && !rules.contains(&"drain-refuses-pods"), "{rules:?}");
+    }
+}
+
+/// Nobody makes a new template's pods: a plan that asks for them says so instead of waiting for ever.
+#[test]
+fn a_plan_cannot_roll_bare_pods_out() {
+    let ended = upgraded(BARE, "name = \"plan\", stage = [{ rollout = \"tool\" }]").outcome.upgrade;
+    let why = ended.blocker.unwrap_or_default();
+    assert!(ended.result == UpgradeResult::Failed && why.contains("`tool` has no rollout"), "{why}");
+}
+
+/// Source: kubernetes `disruption.go` getExpectedScale: neither bare pods nor a Job have a scale to take a share of.
+#[test]
+fn a_budget_by_scale_lets_no_bare_pod_and_no_jobs_pod_go() {
+    for kind in ["Pod", "Job"] {
+        let app = |rule: &str| format!("[app.tool]\nkind = \"{kind}\"\nreplicas = 4\npdb = {{ {rule} }}\n");
+        let by_scale = drained(&app("max_unavailable = 2"), ", force = true, drain_timeout = \"5m\"").outcome;
+        assert_eq!((by_scale.upgrade.result, by_scale.pods.moves), (UpgradeResult::Failed, 0), "{kind}");
+        let by_number = drained(&app("min_available = 1"), ", force = true, drain_timeout = \"5m\"").outcome;
+        assert_eq!(by_number.upgrade.result, UpgradeResult::Completed, "{kind}: {:?}", by_number.upgrade.blocker);
+    }
+}
+
+/// What is proposed is allowed: none to a DaemonSet, which drains leave alone, and a number where there is no scale.
+#[test]
+fn a_budget_is_proposed_only_to_pods_that_drains_evict_and_in_a_form_that_allows_something() {
+    let users = "[app.tool.traffic.users]\nfrom = \"pool:spare\"\nconnections = \"new\"\nrps = 1\n";
+    let found = |kind: &str, more: &str| {
+        all(&cluster(&format!("[app.tool]\nkind = \"{kind}\"\nreplicas = 4\n{more}{users}"), &[]))
+    };
+    let proposed =
+        |kind| found(kind, "").into_iter().find(|finding| finding.rule == "no-budget").map(|found| found.help);
+    assert_eq!(proposed("DaemonSet"), None);
+    assert_eq!(proposed("Deployment").as_deref(), Some("pdb = { max_unavailable = 1 }"));
+    assert_eq!(proposed("Pod").as_deref(), Some("pdb = { min_available = 3 }"));
+    let stuck = |kind, more| found(kind, more).iter().any(|finding| finding.rule.starts_with("budget-allows"));
+    assert!(stuck("Pod", "pdb = { max_unavailable = 1 }\n") && !stuck("Pod", "pdb = { min_available = 3 }\n"));
+    assert!(!stuck("DaemonSet", "pdb = { max_unavailable = 1 }\n"));
+}
+
+#[test]
+fn bare_pods_and_jobs_are_read_printed_and_have_no_rollouts() {
+    let apps = format!("{BARE}[app.batch]\nkind = \"Job\"\nlocal_data = true\npdb = {{ min_available = 1 }}\n");
+    assert_reads_back(&cluster(&apps, &[]));
+    for (key, said) in [
+        ("restart_at = \"1m\"", "get no new template"),
+        ("hpa = { max = 3 }", "are not scaled"),
+        ("rollout = { max_surge = 1 }", "have no rollout"),
+    ] {
+        let refused = read(&format!("{BARE}{key}\n"), &[]).map(|_| ()).expect_err(key);
+        assert!(refused.contains(said), "{key}: {refused}");
+    }
+}
+
+const DB: &str = "\
+[app.db]
+kind = \"StatefulSet\"
+replicas = 2
+pool = \"workers\"
+readiness = { period = \"2s\" }
+volume = { binds = \"node\" }
+";
+
+/// An upgrade of a cluster with these apps.
+fn upgraded(apps: &str, strategy: &str) -> Finished {
+    finished(&cluster(apps, &["cluster.version.to=\"1.29.5\"", &format!("strategy={{ {strategy} }}")]), 1, true)
+}
+
+/// Where each pod of this name was bound, in the order of their creation.
+fn homes<'f>(finished: &'f Finished, pod: &str) -> Vec<Option<&'f str>> {
+    let trace = finished.trace.as_ref().expect("asked for");
+    let pods = trace.names.pods.entries().filter(|(_, name)| *name == pod);
+    pods.map(|(pod, _)| trace.hosts[pod].map(|node| trace.names.nodes[node].as_str())).collect()
+}
+
+/// How many pods of an app became Ready in the run.
+fn came_back(finished: &Finished, app: &str) -> usize {
+    let trace = finished.trace.as_ref().expect("asked for");
+    let ready = trace.records.iter().filter(|record| match record.fact {
+        Fact::PodReady { pod, ready: true } => trace.names.apps[trace.names.app_of[pod]] == app,
+        _ => false,
+    });
+    ready.count()
+}
+
+/// Source: Kubernetes documentation, "Volumes", local: the node affinity of the volume leaves its pod one node.
+#[test]
+fn a_pod_whose_volume_is_on_a_nodes_disk_waits_for_that_node() {
+    let finished = upgraded(DB, "name = \"kubeadm\"");
+    assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
+    for pod in ["db-0", "db-1"] {
+        let homes = homes(&finished, pod);
+        assert!(homes.len() == 2 && homes[0] == homes[1] && homes[0].is_some(), "{pod}: {homes:?}");
+    }
+    assert_eq!(came_back(&finished, "db"), 2);
+}
+
+/// The node that the volume's affinity names is never there again; who waits for pods gives up by his own rules.
+#[test]
+fn a_pod_whose_volume_went_with_its_machine_waits_for_ever() {
+    let finished = upgraded(DB, "name = \"kops\"");
+    assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "kops looks at no workload");
+    assert_eq!((homes(&finished, "db-0")[1], came_back(&finished, "db")), (None, 0));
+    let checked = upgraded(&format!("{DB}critical = true\n"), "name = \"kops\"").outcome.upgrade;
+    let why = checked.blocker.unwrap_or_default();
+    assert_eq!(checked.result, UpgradeResult::Failed, "but at critical pods");
+    assert!(why.contains("db-") && why.contains("without its volume"), "{why}");
+}
+
+/// Source: kubernetes `pkg/volume/local`: the node is there again, and the volume's path is not.
+#[test]
+fn a_wiped_disk_has_the_volume_no_more_and_a_reboot_leaves_it() {
+    for (transition, back) in [("upgrade", 2), ("reimage", 0)] {
+        let steps =
+            format!("\"cordon\", {{ drain = {{}} }}, \"{transition}\", {{ gate = [\"node-ready\"] }}, \"uncordon\"");
+        let stage = format!("{{ name = \"disks\", groups = \"workers\", steps = [{steps}] }}");
+        let finished = upgraded(DB, &format!("name = \"plan\", stage = [{stage}]"));
+        assert_eq!(finished.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", finished.outcome.upgrade.blocker);
+        assert_eq!(came_back(&finished, "db"), back, "{transition}");
+    }
+}
+
+#[test]
+fn one_volume_on_a_nodes_disk_keeps_all_pods_of_a_deployment_there() {
+    let shared = "[app.files]\nreplicas = 3\nvolume = { binds = \"node\" }\n";
+    let finished = upgraded(shared, "name = \"kubeadm\"");
+    let hosts = hosts(&finished, "files");
+    assert!(hosts.len() == 6 && hosts.iter().all(|host| *host == hosts[0]), "{hosts:?}");
+}
+
+#[test]
+fn a_volume_of_one_node_is_read_printed_and_pointed_at() {
+    let rules = |apps: &str, strategy: &str| {
+        let plan = cluster(apps, &["cluster.version.to=\"1.29.5\"", &format!("strategy={{ name = \"{strategy}\" }}")]);
+        assert_reads_back(&plan);
+        all(&plan)
+            .into_iter()
+            .filter(|finding| finding.rule == "volume-on-one-node")
+            .map(|finding| finding.message)
+            .collect()
+    };
+    let replaced: Vec<String> = rules(DB, "kops");
+    assert!(replaced.len() == 1 && replaced[0].contains("`kops` replaces machines"), "{replaced:?}");
+    assert_eq!(rules(DB, "kubeadm"), Vec::<String>::new());
+    let single = rules("[app.files]\nvolume = { binds = \"node\" }\n", "kubeadm");
+    assert!(single.len() == 1 && single[0].contains("one node only"), "{single:?}");
+    assert_eq!(rules("[app.files]\nvolume = { binds = \"zone\" }\n", "kops"), Vec::<String>::new());
+}
+
+/// The resolved form means the same, and both are valid by the schema.
+fn assert_reads_back(scenario: &Scenario) {
+    let text = resolved(scenario);
+    let again = scenario::parse("again.toml", text, &[], None).unwrap_or_else(|refused| panic!("{refused}\n{text}"));
+    assert_eq!(again.spec, scenario.spec);
+    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
+    let json: serde_json::Value = toml::from_str(text).expect("it is TOML");
+    let wrong: Vec<String> = schema.iter_errors(&json).map(|error| error.to_string()).collect();
+    assert!(wrong.is_empty(), "{wrong:?}");
+}

@@ -1,0 +1,391 @@
+//! What upgrade tools do today, each claim with the line of the tool's own source or documentation that it was read in.
+
+use rollproof::scenario::{self, Scenario};
+use rollproof::sim::outcome::{Outcome, Step, UpgradeResult, Verdict};
+
+use crate::common::run;
+
+/// Three masters, two nodes for clients, an app that loses nothing to a drain, and a strategy.
+const CLUSTER: &str = r#"
+schema = 1
+name = "tools"
+[cluster]
+version = { from = "1.34.1", to = "1.35.1" }
+[cluster.control_plane]
+replicas = 3
+[[node_pool]]
+name = "clients"
+count = 2
+upgrade = false
+runs_apps = false
+in_load_balancer = false
+[app.web]
+replicas = 4
+readiness = { period = "2s", failure_threshold = 2 }
+pre_stop = "10s"
+on_sigterm = "drain"
+pdb = { max_unavailable = 1 }
+[app.web.traffic.users]
+from = "pool:clients"
+connections = "new"
+rps = 20
+"#;
+
+/// One replica, which its budget lets nobody evict.
+const KEPT: &str = r#"
+[app.kept]
+replicas = 1
+pre_stop = "50s"
+grace = "90s"
+on_sigterm = "drain"
+pdb = { min_available = 1 }
+"#;
+
+fn pool(name: &str, count: u32) -> String {
+    format!("[[node_pool]]\nname = \"{name}\"\ncount = {count}\n")
+}
+
+fn scenario(parts: &[&str], overrides: &[&str]) -> Scenario {
+    let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
+    let text = [&[CLUSTER], parts].concat().concat();
+    scenario::parse("tools.toml", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"))
+}
+
+/// Workers of one pool under this strategy.
+fn under(strategy: &str, workers: u32, more: &str, overrides: &[&str]) -> Outcome {
+    let strategy = format!("[strategy]\nname = \"{strategy}\"\n");
+    run(&scenario(&[&pool("workers", workers), more, &strategy], overrides), 1)
+}
+
+fn laws(outcome: &Outcome) -> Vec<&str> {
+    outcome.reasons.iter().map(|reason| reason.law.as_str()).collect()
+}
+
+fn steps<'o>(outcome: &'o Outcome, phase: &'o str) -> impl Iterator<Item = &'o Step> {
+    outcome.upgrade.steps.iter().filter(move |step| step.phase == phase)
+}
+
+fn begins(outcome: &Outcome, unit: &str, phase: &str) -> f64 {
+    let step = steps(outcome, phase).find(|step| step.unit == unit);
+    step.unwrap_or_else(|| panic!("{unit} has no {phase}: {:?}", outcome.upgrade)).start_s
+}
+
+/// How many units are in this phase at a time, at most.
+fn together(outcome: &Outcome, phase: &str) -> usize {
+    let end = |step: &Step| step.end_s.unwrap_or(f64::MAX);
+    let at = |moment: f64| steps(outcome, phase).filter(|step| step.start_s <= moment && moment < end(step)).count();
+    steps(outcome, phase).map(|step| at(step.start_s)).max().unwrap_or(0)
+}
+
+const ETCD_DOWN: &str = r#"
+[[fault]]
+kind = "etcd-member-stop"
+target = "master-3"
+at = "30s"
+lasting = "1h"
+"#;
+
+/// Source: siderolabs/talos `internal/app/lifecycle/lifecycle.go`, `Upgrade`, asks nobody; the check of etcd stands in
+/// `internal/app/machined/internal/server/v1alpha1/v1alpha1_server.go`, `Upgrade`, the call that was used up to 1.12.
+#[test]
+fn talosctl_reboots_a_master_though_another_member_of_etcd_is_down_and_up_to_1_12_it_refused() {
+    let now = under("talos-os", 3, ETCD_DOWN, &[]);
+    assert!(laws(&now).contains(&"etcd-quorum"), "{:?}", now.reasons);
+    let before = under("talos-os-1.12", 3, ETCD_DOWN, &[]);
+    assert_eq!(before.upgrade.result, UpgradeResult::Failed);
+    assert_eq!(before.etcd.map(|etcd| etcd.quorum_breaks), Some(0));
+}
+
+/// Source: gardener/machine-controller-manager `pkg/util/provider/drain/drain.go`, `deletePod`: gracePeriodSeconds 0.
+#[test]
+fn gardener_deletes_a_pod_that_its_budget_kept_for_two_hours_and_waits_for_no_hook() {
+    let outcome = under("gardener-mcm", 3, KEPT, &[]);
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
+    let longest = steps(&outcome, "draining").filter_map(|step| step.end_s.map(|end| end - step.start_s));
+    let longest = longest.fold(0.0, f64::max);
+    assert!((7180.0..7210.0).contains(&longest), "its hook alone takes 50 s: {longest}");
+}
+
+/// Source: gardener/gardener `docs/usage/shoot-operations/shoot_updates.md`: a patch version restarts the kubelet only;
+/// each worker pool is a MachineDeployment of its own.
+#[test]
+fn gardener_replaces_nodes_of_all_pools_at_once_and_none_for_a_patch_version() {
+    let strategy = "[strategy]\nname = \"gardener-mcm\"\n";
+    let parts = [&pool("a", 2), &pool("b", 2), strategy].map(str::to_owned);
+    let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
+    let minor = run(&scenario(&parts, &[]), 1);
+    assert_eq!((minor.upgrade.result, together(&minor, "surge-wait")), (UpgradeResult::Completed, 2));
+    let patch = run(&scenario(&parts, &["cluster.version.to=\"1.34.5\""]), 1);
+    assert_eq!((patch.upgrade.result, patch.pods.moves), (UpgradeResult::Completed, 0));
+    assert_eq!(steps(&patch, "draining").count(), 0);
+}
+
+/// Source: rancher/system-upgrade-controller `pkg/upgrade/handle_upgrade.go`: the window is looked at only while
+/// `Status.Applying` is empty.
+#[test]
+fn a_plan_of_the_system_upgrade_controller_runs_on_when_its_window_closes() {
+    let outcome = under("system-upgrade-controller", 6, "", &["strategy.window_duration=\"2m\""]);
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
+    assert!(outcome.upgrade.seconds > 240.0 && outcome.upgrade.seconds < 3600.0, "{}", outcome.upgrade.seconds);
+}
+
+/// Source: k3s-io/k3s-upgrade `scripts/upgrade.sh`, `prepare`, waits within the Job of `examples/k3s-upgrade.yaml`,
+/// whose `activeDeadlineSeconds` is 900 by `manifests/system-upgrade-controller.yaml`.
+#[test]
+fn agents_whose_jobs_have_waited_fifteen_minutes_for_the_servers_are_not_upgraded() {
+    let slow = under("system-upgrade-controller", 3, "", &["strategy.install=\"6m\""]);
+    assert_eq!(slow.upgrade.result, UpgradeResult::Stalled, "{:?}", slow.upgrade.blocker);
+    assert_eq!(steps(&slow, "draining").count(), 0, "they are not even cordoned");
+    let quick = under("system-upgrade-controller", 3, "", &["strategy.install=\"1m\""]);
+    assert_eq!(quick.upgrade.result, UpgradeResult::Completed);
+}
+
+/// Source: AKS documentation, blue-green-node-pool-upgrade, "Upgrade and commit scenario": cordon blue, then add green.
+#[test]
+fn aks_cordons_all_blue_nodes_before_the_first_green_one_is_there() {
+    let outcome = under("aks-blue-green", 3, "", &[]);
+    assert!(begins(&outcome, "workers", "premarked") < begins(&outcome, "workers", "surge-wait"));
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
+}
+
+/// Source: AKS documentation, upgrade-aks-node-pools-rolling, "Customize node surge": a surge of one from 1.35 on;
+/// Azure/AKS issue 4818: before, the operation fails at once.
+#[test]
+fn aks_fails_at_once_without_room_for_its_whole_surge_and_from_1_35_on_goes_with_one_node() {
+    // Three masters, four workers, two nodes for clients, and one more.
+    let room = ["cluster.cloud.quota=10", "strategy.max_surge=2"];
+    let old = under("aks-rolling", 4, "", &room);
+    assert_eq!(old.upgrade.result, UpgradeResult::Failed);
+    assert!(old.upgrade.seconds < 1200.0, "{}", old.upgrade.seconds);
+    let versions = ["cluster.version={ from = \"1.35.1\", to = \"1.36.0\" }"];
+    let new = under("aks-rolling", 4, "", &[&room[..], &versions].concat());
+    assert_eq!(new.upgrade.result, UpgradeResult::Completed, "{:?}", new.upgrade.blocker);
+    assert_eq!(together(&new, "draining"), 1, "behind a single buffer node");
+}
+
+/// Source: AKS troubleshooting, "UnsatisfiablePDB": a budget with maxUnavailable 0 is found before the upgrade begins.
+#[test]
+fn aks_refuses_an_upgrade_that_a_budget_of_zero_would_block_unless_it_is_forced() {
+    let zero = "app.web.pdb={ max_unavailable = 0 }";
+    for strategy in ["aks-rolling", "aks-blue-green"] {
+        let outcome = under(strategy, 3, "", &[zero]);
+        assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{strategy}");
+        assert!(outcome.upgrade.seconds < 1.0, "{strategy}: not even the control plane is touched");
+    }
+    let forced = under("aks-rolling", 3, "", &[zero, "strategy.force_upgrade=true"]);
+    assert_eq!(forced.upgrade.result, UpgradeResult::Completed, "{:?}", forced.upgrade.blocker);
+}
+
+/// Source: karpenter `pkg/controllers/disruption/types.go`, `NewCandidate`: no candidate with a pod that a budget
+/// keeps, unless terminationGracePeriod is set.
+#[test]
+fn karpenter_passes_a_node_over_whose_budget_allows_nothing_and_replaces_the_others() {
+    let outcome = under("karpenter-drift", 4, KEPT, &[]);
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "one node is never replaced");
+    assert_eq!(steps(&outcome, "draining").count(), 3, "{:?}", outcome.upgrade.steps);
+    assert!(outcome.upgrade.blocker.as_deref().is_some_and(|why| why.contains("budget kept")), "{:?}", outcome.upgrade);
+    let bounded = under("karpenter-drift", 4, KEPT, &["strategy.termination_grace_period=\"30m\""]);
+    assert_eq!(bounded.upgrade.result, UpgradeResult::Completed);
+}
+
+/// Source: karpenter `pkg/controllers/disruption/helpers.go`, `BuildDisruptionBudgetMapping`: a budget for each
+/// NodePool.
+#[test]
+fn karpenter_disrupts_a_node_of_each_pool_at_a_time() {
+    let parts = [pool("a", 3), pool("b", 3), "[strategy]\nname = \"karpenter-drift\"\n".to_owned()];
+    let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
+    let outcome = run(&scenario(&parts, &[]), 1);
+    assert_eq!((outcome.upgrade.result, together(&outcome, "surge-wait")), (UpgradeResult::Completed, 2));
+}
+
+/// An app that grows while the masters roll, and an autoscaler that launches a worker for it.
+const GROWS: &str = r#"
+[[node_pool]]
+name = "workers"
+count = 3
+min_size = 3
+max_size = 8
+[[actor]]
+name = "cluster-autoscaler"
+scale_down = false
+"#;
+
+const LOAD: [&str; 5] = [
+    "app.web.replicas=6",
+    "app.web.cpu=900",
+    "app.web.hpa={ min = 6, max = 12, target_cpu = \"80%\", cpu_time = \"40ms\" }",
+    "app.web.traffic.users.rps=90",
+    "app.web.traffic.users.steps=[{ at = \"2m\", rps = 150 }]",
+];
+
+/// Source: kops `docs/tutorial/upgrading-kubernetes.md`; `cmd/kops/reconcile_cluster.go`, `RunReconcileCluster`.
+#[test]
+fn a_worker_that_comes_while_masters_roll_is_newer_than_an_api_server_up_to_kops_1_30_only() {
+    for (strategy, breaks) in [("kops-1.30", true), ("kops", false)] {
+        let strategy_table = format!("[strategy]\nname = \"{strategy}\"\n");
+        let outcome = run(&scenario(&[GROWS, &strategy_table], &LOAD), 1);
+        assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{strategy}: {:?}", outcome.upgrade.blocker);
+        assert_eq!(laws(&outcome).contains(&"version-skew"), breaks, "{strategy}: {:?}", outcome.reasons);
+    }
+}
+
+/// Source: kops `upup/pkg/fi/cloudup/awsup/aws_cloud.go`, `deregisterInstanceFromTargetGroup`, called before the drain.
+#[test]
+fn kops_drains_a_master_once_the_load_balancer_of_the_api_has_let_it_go() {
+    let outcome = under("kops", 2, "", &["cluster.control_plane.load_balancer=\"nlb\""]);
+    let waited = begins(&outcome, "master-1", "draining") - begins(&outcome, "master-1", "detaching");
+    assert!(waited >= 100.0, "{waited}");
+    assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
+    assert!(outcome.api.degraded_s < 1.0, "{:?}", outcome.api);
+}
+
+/// Source: kubespray `playbooks/upgrade_cluster.yml`, the play of `kube_node`: `serial` of all its hosts; Ansible's
+/// linear strategy takes each task on all hosts of a batch before the next.
+#[test]
+fn kubespray_drains_a_fifth_of_all_workers_together_whatever_their_pools() {
+    let parts = [pool("a", 5), pool("b", 5), "[strategy]\nname = \"kubespray\"\n".to_owned()];
+    let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
+    let outcome = run(&scenario(&parts, &[]), 1);
+    assert_eq!((outcome.upgrade.result, together(&outcome, "transition")), (UpgradeResult::Completed, 2));
+    assert_eq!(begins(&outcome, "a-1", "transition"), begins(&outcome, "a-2", "transition"), "in step");
+}
+
+/// Source: argo-rollouts `utils/replicaset/canary.go`, `approximateWeightedCanaryStableReplicaCounts`.
+#[test]
+fn a_canary_of_sixty_percent_of_two_pods_gets_two_thirds_of_the_requests() {
+    let rollout = r#"
+[[rollout]]
+app = "web"
+tool = "argo-canary"
+at = "1m"
+router = "none"
+steps = "weight 60, pause 20m"
+[limits]
+horizon = "11m"
+"#;
+    let same = "cluster.version={ from = \"1.34.1\", to = \"1.34.1\" }";
+    let flaw = ["app.web.replicas=2", "app.web.flaw={ errors = \"100%\" }", "app.web.traffic.users.rps=100", same];
+    let outcome = under("none", 3, rollout, &flaw);
+    let lost = outcome.requests.lost as f64 / outcome.requests.sent as f64;
+    assert!((0.55..0.67).contains(&lost), "two thirds of ten of eleven minutes: {lost}");
+}
+
+/// Source: kubernetes/autoscaler `simulator/drainability/rules/pdb/rule.go`, `Drainable`.
+#[test]
+fn an_autoscaler_leaves_a_node_alone_whose_pod_a_budget_keeps() {
+    let same = "cluster.version={ from = \"1.34.1\", to = \"1.34.1\" }";
+    let rest = r#"
+[[node_pool]]
+name = "workers"
+count = 4
+min_size = 1
+max_size = 6
+[[actor]]
+name = "cluster-autoscaler"
+[limits]
+horizon = "1h"
+[strategy]
+name = "none"
+"#;
+    let outcome = run(&scenario(&[KEPT, rest], &[same]), 1);
+    let said = |words: &str| outcome.upgrade.remarks.iter().any(|remark| remark.text.contains(words));
+    assert!(said("is not needed") && !said("a budget refused"), "{:?}", outcome.upgrade.remarks);
+}
+
+/// The API as a client sees it that asks once a second through the address of the control plane.
+const API_CLIENT: &str = r#"
+[[probe]]
+name = "api"
+kind = "api-write"
+target = "load-balancer"
+interval = "1s"
+"#;
+
+const NO_ROOM: &str = r#"
+[[fault]]
+kind = "zone-capacity"
+target = "zone-3"
+at = "2m"
+lasting = "90m"
+"#;
+
+/// Source: EKS user guide, "Update existing cluster to new Kubernetes version": new API servers replace the old ones;
+/// if a check fails EKS reverts, and running applications are not affected.
+#[test]
+fn the_api_is_there_while_eks_takes_an_update_of_its_control_plane_back() {
+    let outcome = under("eks-managed", 3, &[API_CLIENT, NO_ROOM].concat(), &["cluster.control_plane.zones=3"]);
+    assert!(outcome.upgrade.blocker.as_deref().is_some_and(|why| why.contains("rolled back")), "{:?}", outcome.upgrade);
+    let failed: u64 = outcome.probes.values().flat_map(|targets| targets.values()).map(|probe| probe.failed).sum();
+    assert_eq!((failed, outcome.requests.lost), (0, 0));
+}
+
+/// Sources: those of each strategy, `rollproof show NAME`: EKS Auto Mode and GKE Autopilot end a drain past its budget,
+/// Rancher does not drain unless told to, k0s tries for ever.
+#[test]
+fn each_managed_mode_ends_a_blocked_drain_in_its_own_way() {
+    for (strategy, overrides, result, violates) in [
+        ("eks-auto", &["limits.horizon=\"48h\""][..], UpgradeResult::Completed, true),
+        ("gke-autopilot", &[], UpgradeResult::Completed, true),
+        ("rancher", &[], UpgradeResult::Completed, false),
+        ("rancher", &["strategy.drain=true"], UpgradeResult::Stalled, false),
+        ("k0s-autopilot", &[], UpgradeResult::Stalled, false),
+    ] {
+        let outcome = under(strategy, 3, KEPT, overrides);
+        assert_eq!(outcome.upgrade.result, result, "{strategy} {overrides:?}: {:?}", outcome.upgrade.blocker);
+        assert_eq!(outcome.pdb_violations > 0, violates, "{strategy} {overrides:?}");
+        assert_eq!(outcome.requests.lost, 0, "{strategy} {overrides:?}: `web` has its budget");
+    }
+}
+
+/// Source: rancher/rancher `pkg/apis/rke.cattle.io/v1/cluster_configuration_types.go`, `DrainOptions.GracePeriod`, an
+/// int whose zero value reaches `drain.Helper` in `pkg/controllers/capr/machinedrain/machinedrain.go`, `getHelper`.
+#[test]
+fn rancher_waits_for_no_hook_where_a_cluster_object_names_no_grace_period() {
+    let longest = |own_grace: bool| {
+        let own_grace = format!("strategy.own_grace={own_grace}");
+        let outcome = under("rancher", 3, "", &["strategy.drain=true", &own_grace]);
+        let drains = steps(&outcome, "draining").filter_map(|step| step.end_s.map(|end| end - step.start_s));
+        drains.fold(0.0, f64::max)
+    };
+    assert!(longest(false) < 10.0 && longest(true) > 10.0, "{} {}", longest(false), longest(true));
+}
+
+/// Sources: the same.
+#[test]
+fn each_managed_mode_upgrades_a_cluster_without_a_loss() {
+    for strategy in ["eks-auto", "gke-autopilot", "rancher", "k0s-autopilot"] {
+        let outcome = under(strategy, 4, "", &[]);
+        assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{strategy}: {:?}", outcome.upgrade.blocker);
+        assert_eq!(outcome.verdict, Verdict::Holds, "{strategy}: {:?}", outcome.reasons);
+    }
+}
+
+/// Source: siderolabs/talos issue 7859: while the API server of the master that holds the virtual IP is replaced the
+/// address stays there and refuses.
+#[test]
+fn talos_own_address_refuses_while_the_api_server_of_its_holder_is_replaced() {
+    let address = |preset: &str| {
+        let preset = format!("cluster.control_plane.load_balancer=\"{preset}\"");
+        under("talos-k8s", 2, API_CLIENT, &[&preset])
+    };
+    let failed = |outcome: &Outcome| {
+        outcome.probes.values().flat_map(|ends| ends.values()).map(|probe| probe.failed).sum::<u64>()
+    };
+    let vip = address("talos-vip");
+    assert_eq!(vip.upgrade.result, UpgradeResult::Completed, "{:?}", vip.upgrade.blocker);
+    assert!(failed(&vip) >= 3, "it refuses for seconds: {}", failed(&vip));
+    assert!(failed(&address("haproxy")) < failed(&vip), "a balancer that asks every master spares its clients");
+}
+
+/// Source: aws/containers-roadmap issue 1453: an Auto Scaling group launches a machine in the short zone and terminates
+/// another some 20 s later, with its pods.
+#[test]
+fn a_managed_node_group_evens_out_its_zones_by_itself_once_there_is_room_again() {
+    let fault =
+        "[[fault]]\nkind = \"zone-capacity\"\ntarget = \"zone-3\"\nat = \"workers-1:transition\"\nlasting = \"90m\"\n";
+    let moved = |rebalance: bool| {
+        let rebalance = format!("node_pool.workers.group.rebalance={rebalance}");
+        under("eks-managed-minimal", 6, fault, &["limits.tail=\"2h\"", &rebalance]).pods.moves
+    };
+    assert!(moved(true) > moved(false), "pods move again after the upgrade: {} {}", moved(true), moved(false));
+}

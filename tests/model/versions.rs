@@ -1,0 +1,325 @@
+//! What Kubernetes and etcd do by their version: each behaviour on both sides of the release that changed it.
+
+use rollproof::observe::trace::Trace;
+use rollproof::prove::checks;
+use rollproof::scenario::{self, Scenario};
+use rollproof::sim::outcome::{UpgradeResult, Verdict};
+use rollproof::sim::{self, InternalError, Watch};
+use rollproof::world::behaviour::Behaviour;
+use rollproof::world::fact::Fact;
+use rollproof::world::ids::PodId;
+
+use crate::common::{finished, run};
+
+const CLIENTS: &str =
+    "[[node_pool]]\nname = \"clients\"\ncount = 2\nupgrade = false\nruns_apps = false\nin_load_balancer = false\n";
+
+/// Three masters and three workers, clients beside them, these versions and the rest of the file.
+fn read(from: &str, to: &str, rest: &str) -> Result<Scenario, String> {
+    let text = format!(
+        "schema = 1\n[cluster]\nversion = {{ from = \"{from}\", to = \"{to}\" }}\n\
+         [[node_pool]]\nname = \"workers\"\ncount = 3\nzones = 1\n{CLIENTS}{rest}"
+    );
+    scenario::parse("versions.toml", &text, &[], None).map_err(|refused| refused.to_string())
+}
+
+fn cluster(from: &str, to: &str, rest: &str) -> Scenario {
+    read(from, to, rest).unwrap_or_else(|refused| panic!("{refused}"))
+}
+
+/// An app that loses nothing in an orderly stop.
+const CAREFUL: &str = "[app.web]\nreplicas = 4\nreadiness = { period = \"2s\" }\npre_stop = \"10s\"\ngrace = \"60s\"\n\
+                       on_sigterm = \"drain\"\npdb = { max_unavailable = 1 }\ntraffic.users = { from = \"pool:clients\", rps = 50 }\n";
+
+/// When something first happened that this finds, seconds.
+fn first(trace: &Trace, after: f64, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
+    let found = trace.records.iter().filter(|record| record.at.secs_f64() >= after);
+    found.map(|record| (record.at.secs_f64(), &record.fact)).find(|(_, fact)| wanted(fact)).map(|(at, _)| at)
+}
+
+/// Source: kubernetes PR 124220; measured: 1.30.14 replaced by 1.31.14 restarts every container.
+#[test]
+fn a_kubelet_that_crosses_a_change_of_the_hash_in_place_restarts_every_container() {
+    let in_place = "[strategy]\nname = \"plan\"\n[[strategy.stage]]\nname = \"workers\"\ngroups = \"workers\"\n\
+                    steps = [\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\" }]\n";
+    for (from, to, restarts) in [("1.30.8", "1.31.4", 4), ("1.32.1", "1.33.1", 0), ("1.15.7", "1.16.3", 4)] {
+        let ran = finished(&cluster(from, to, &format!("{CAREFUL}{in_place}")), 1, true);
+        let trace = ran.trace.expect("asked for");
+        let found = trace.records.iter().filter(|record| matches!(record.fact, Fact::PodRestarted { .. })).count();
+        assert_eq!(found, restarts, "{from} to {to}");
+        assert_eq!(ran.outcome.requests.lost > 0, restarts > 0, "{from} to {to}: no budget applies");
+    }
+}
+
+/// Source: kubernetes PR 94381.
+#[test]
+fn up_to_1_19_a_crash_looping_pod_under_a_spent_budget_blocks_a_drain_for_ever() {
+    let rest = format!(
+        "{}cpu = 100\nspread = \"one-per-host\"\n[[fault]]\nkind = \"memory-kill\"\ntarget = \"web-2\"\nat = \"10s\"\nlasting = \"never\"\n\
+         fills = \"1s\"\n[strategy]\nname = \"kubectl-drain\"\nnodes = \"workers-1,workers-2,workers-3\"\nstart = \"10m\"\n\
+         [limits]\nhorizon = \"2h\"\n",
+        CAREFUL.replace("replicas = 4", "replicas = 3")
+    );
+    let goes = |version: &str| {
+        let trace = finished(&cluster(version, version, &rest), 1, true).trace.expect("asked for");
+        let broken = trace.records.iter().find_map(|record| match record.fact {
+            Fact::PodRestarted { pod, .. } => Some(pod),
+            _ => None,
+        });
+        let broken = broken.expect("it crashes");
+        first(&trace, 600.0, |fact| matches!(fact, Fact::Evicted { pod } if *pod == broken)).is_some()
+    };
+    assert_eq!(["1.14.10", "1.19.16", "1.20.2", "1.36.2"].map(goes), [false, false, true, true]);
+}
+
+/// Source: `pkg/kubelet/pod_workers.go`, calculateEffectiveGracePeriod.
+#[test]
+fn a_pod_whose_object_vanishes_runs_its_hook_from_1_22_on() {
+    let rest = format!(
+        "{CAREFUL}[strategy]\nname = \"plan\"\n\
+         [[strategy.stage]]\nname = \"backup\"\ngroups = \"masters\"\nfirst = 1\nsteps = [\"etcd-snapshot\"]\n\
+         [[strategy.stage]]\nname = \"workers\"\ngroups = \"workers\"\nselect = \"all\"\n\
+         steps = [\"cordon\", {{ drain = {{ timeout = \"15m\" }} }}, \"uncordon\"]\nfinish = [{{ soak = \"30m\" }}]\n\
+         [[fault]]\nkind = \"etcd-data-loss\"\nat = \"5m\"\nlasting = \"2m\"\n"
+    );
+    let lost = |from, to| run(&cluster(from, to, &rest), 1).requests.lost;
+    let (old, new) = (lost("1.21.0", "1.21.1"), lost("1.30.0", "1.30.1"));
+    assert!(old > 2 * new, "{old} lost with two seconds and no hook, {new} with both");
+}
+
+/// Source: `podtopologyspread/common.go`; kubernetes issue 116118.
+#[test]
+fn a_master_without_pods_counts_as_a_host_of_a_hard_spread_unless_taints_are_honoured() {
+    let placed = |spread: &str, strategy: &str| {
+        let rest = format!("[app.web]\nreplicas = 7\nspread = \"hosts\"\n{spread}[strategy]\nname = \"{strategy}\"\n");
+        sim::run(&cluster("1.26.0", "1.26.0", &rest), 1, Watch::default()).map(|ran| ran.outcome.verdict)
+    };
+    let Err(InternalError::NeverHealthy(why)) = placed("", "kops") else { panic!("four pods find no node") };
+    assert_eq!((why.placed, why.replicas), (3, 7));
+    assert!(placed("node_taints_policy = \"Honor\"\n", "kops").is_ok());
+    assert!(placed("", "eks-managed").is_ok(), "a managed control plane has no nodes");
+}
+
+/// Sources: `attach_detach_controller.go` ReconcilerMaxWaitForUnmountDuration; aws-ebs-csi-driver issue 1665.
+#[test]
+fn a_volume_of_a_machine_that_goes_right_after_its_drain_is_held_for_six_minutes() {
+    let rest = "[app.search]\nkind = \"StatefulSet\"\nreplicas = 2\nvolume = {}\non_sigterm = \"drain\"\n\
+                [strategy]\nname = \"plan\"\n[[strategy.stage]]\nname = \"workers\"\ngroups = \"workers\"\n\
+                steps = [{ surge = 1 }, \"cordon\", \"drain\", LAST]\n";
+    let longest = |last: &str| {
+        let trace = finished(&cluster("1.29.1", "1.29.3", &rest.replace("LAST", last)), 1, true).trace.expect("kept");
+        let gone = trace.records.iter().filter(|record| matches!(record.fact, Fact::PodDeleting { .. }));
+        let back = gone.filter_map(|record| {
+            let at = record.at.secs_f64();
+            Some(first(&trace, at, |fact| matches!(fact, Fact::PodReady { ready: true, .. }))? - at)
+        });
+        back.fold(0.0, f64::max)
+    };
+    assert!(longest("\"terminate\"") > 360.0, "{}", longest("\"terminate\""));
+    assert!(longest("{ wait = \"30s\" }, \"terminate\"") < 180.0, "the node says that nothing is mounted");
+}
+
+/// Sources: `endpointslice_controller.go`, defaultSyncBackOff; kubernetes PR 99345.
+#[test]
+fn the_second_of_two_pods_that_go_together_leaves_the_slices_up_to_a_second_later_from_1_19_on() {
+    let fault =
+        |pod: u32, at: &str| format!("[[fault]]\nkind = \"pod-delete\"\ntarget = \"web-{pod}\"\nat = \"{at}\"\n");
+    // The first write is under way when the second deletion is heard of.
+    let slow = "[cluster.etcd]\nfsync = \"60ms\"\n";
+    let rest = format!(
+        "{CAREFUL}{}{}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n",
+        fault(0, "60s"),
+        fault(1, "60040ms")
+    );
+    let lag = |version: &str| {
+        let trace = finished(&cluster(version, version, &format!("{slow}{rest}")), 1, true).trace.expect("kept");
+        let (of, from) = (PodId(1), 60.0);
+        let deleted =
+            first(&trace, from, |fact| matches!(fact, Fact::PodDeleting { pod } if *pod == of)).expect("it goes");
+        let out =
+            first(&trace, from, |fact| matches!(fact, Fact::EndpointSet { pod, .. } if *pod == of)).expect("it leaves");
+        out - deleted
+    };
+    assert!(lag("1.18.20") < 0.5, "{}", lag("1.18.20"));
+    assert!((0.9..1.6).contains(&lag("1.30.4")), "{}", lag("1.30.4"));
+}
+
+/// Source: apiserver `secure_serving.go` RunServer; measured on 1.36.2: 60 s beside a standby scheduler, 1.3 s with nobody
+/// watching.
+#[test]
+fn an_api_server_that_is_watched_is_killed_at_the_end_of_its_grace_from_1_21_on() {
+    let gap = |from: &str, to: &str| {
+        let rest = format!("{CAREFUL}[strategy]\nname = \"kubeadm\"\n[objective]\nquorum_breaks = 9\n");
+        let text = rest.replace(
+            "[strategy]",
+            "[cluster.control_plane]\nreplicas = 1\nzones = 1\nload_balancer = \"none\"\n[strategy]",
+        );
+        run(&cluster(from, to, &text), 1).api.longest_gap_s
+    };
+    let (old, new) = (gap("1.19.3", "1.20.2"), gap("1.28.9", "1.29.4"));
+    assert!(old < 25.0 && new > 30.0, "{old} and {new} s");
+}
+
+/// Source: kubernetes PR 108033; measured on 1.36.2: a server that is stopped together with its etcd holds its port for 20 s.
+#[test]
+fn what_is_started_in_place_of_a_server_that_cannot_leave_its_service_dies_from_1_24_on() {
+    let rest = format!(
+        "{CAREFUL}[cluster.control_plane]\napi_server = {{ liveness = false }}\n[strategy]\nname = \"by-hand\"\n\
+         half = \"masters\"\ncommand_time = \"0s\"\n"
+    );
+    let returned = |version: &str, exit: &str| {
+        let trace = finished(&cluster(version, version, &format!("{rest}{exit}")), 1, true).trace.expect("kept");
+        trace.records.iter().filter(|record| matches!(record.fact, Fact::ServerReady { .. })).count()
+    };
+    assert_eq!([returned("1.23.17", ""), returned("1.24.1", "")], [3, 0]);
+    assert_eq!(returned("1.24.1", "master_exit = \"30s\"\n"), 3, "who waits for the old one finds the port free");
+}
+
+/// Source: KEP-2268.
+#[test]
+fn a_stateful_pod_leaves_a_dead_node_that_is_out_of_service_from_1_26_on() {
+    let rest = "[app.search]\nkind = \"StatefulSet\"\nreplicas = 3\nvolume = {}\n\
+                [[fault]]\nkind = \"node-power-off\"\ntarget = \"workers-1\"\nat = \"60s\"\nlasting = \"never\"\n\
+                [strategy]\nname = \"none\"\n[limits]\nhorizon = \"40m\"\n";
+    let back = |version: &str, actor: &str| {
+        let trace = finished(&cluster(version, version, &format!("{rest}{actor}")), 1, true).trace.expect("kept");
+        first(&trace, 60.0, |fact| matches!(fact, Fact::PodReady { ready: true, .. }))
+    };
+    let taint = "[[actor]]\nname = \"out-of-service\"\n";
+    assert_eq!([back("1.30.4", ""), back("1.25.4", taint)], [None, None]);
+    let after = back("1.30.4", taint).expect("it starts elsewhere");
+    assert!((360.0..480.0).contains(&after), "{after}");
+}
+
+/// Source: kubernetes PR 137926.
+#[test]
+fn a_broken_pod_holds_a_parallel_stateful_set_in_the_first_patches_of_1_35() {
+    let rest = "[app.web]\nkind = \"StatefulSet\"\npod_management = \"Parallel\"\nreplicas = 4\nrestart_at = \"5m\"\n\
+                readiness = { initial_delay = \"10s\" }\n\
+                [[fault]]\nkind = \"memory-kill\"\ntarget = \"web-1\"\nat = \"30s\"\nlasting = \"never\"\nfills = \"1s\"\n\
+                [strategy]\nname = \"none\"\n[limits]\nhorizon = \"15m\"\n";
+    let replaced = |version: &str| {
+        let trace = finished(&cluster(version, version, rest), 1, true).trace.expect("kept");
+        trace.records.iter().filter(|record| matches!(record.fact, Fact::PodDeleting { .. })).count()
+    };
+    assert_eq!((replaced("1.35.1"), replaced("1.34.2") >= 3, replaced("1.35.4") >= 3), (0, true, true));
+}
+
+/// Sources: etcd `interceptor.go` monitorLeader; apiserver `cacher.go` startCaching.
+#[test]
+fn after_three_election_time_outs_without_a_leader_proxies_hear_late() {
+    let stop = |master: u32| {
+        format!(
+            "[[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"master-{master}\"\nat = \"1m\"\nlasting = \"10s\"\n"
+        )
+    };
+    let delete = "[[fault]]\nkind = \"pod-delete\"\ntarget = \"web-1\"\nat = \"71500ms\"\n";
+    let latest = |faults: &str| {
+        let rest = format!("{CAREFUL}{delete}{faults}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n");
+        let lag = |seed| {
+            let trace = finished(&cluster("1.30.4", "1.30.4", &rest), seed, true).trace.expect("kept");
+            let out = first(&trace, 70.0, |fact| matches!(fact, Fact::EndpointSet { .. }))?;
+            let soon = trace.records.iter().filter(|record| (out..out + 4.0).contains(&record.at.secs_f64()));
+            let mut programmed = soon.filter(|record| matches!(record.fact, Fact::RulesProgrammed { .. }));
+            Some(programmed.next_back()?.at.secs_f64() - out)
+        };
+        (1..=12).filter_map(lag).fold(0.0, f64::max)
+    };
+    let (sound, after_a_loss) = (latest(""), latest(&(stop(1) + &stop(2))));
+    assert!(after_a_loss > sound + 0.3, "{after_a_loss} s, {sound} s without the loss");
+}
+
+/// Sources: apiserver post-start hooks; kubelet MaxContainerBackOff.
+#[test]
+fn api_servers_that_found_no_etcd_return_minutes_after_it() {
+    let stop = |master: u32| {
+        format!(
+            "[[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"master-{master}\"\nat = \"1m\"\nlasting = \"10m\"\n"
+        )
+    };
+    let rest = format!("[app.web]\n{}{}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"25m\"\n", stop(1), stop(2));
+    let gap = run(&cluster("1.30.1", "1.30.1", &rest), 1).api.longest_gap_s;
+    assert!((620.0..920.0).contains(&gap), "{gap} s, ten minutes of them without etcd");
+}
+
+/// Source: Kubespray `etcd_access_addresses`.
+#[test]
+fn a_server_that_knows_all_members_serves_while_its_own_is_down() {
+    let rest = "[app.web]\n[[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"master-1\"\nat = \"1m\"\nlasting = \"5m\"\n\
+                [strategy]\nname = \"none\"\n[limits]\nhorizon = \"8m\"\n";
+    let degraded = |servers: &str| {
+        let plane = format!("[cluster.control_plane.api_server]\netcd_servers = \"{servers}\"\n");
+        run(&cluster("1.30.1", "1.30.1", &format!("{plane}{rest}")), 1).api.degraded_s
+    };
+    assert!(degraded("own") > 60.0 && degraded("all") < 5.0, "{} and {} s", degraded("own"), degraded("all"));
+}
+
+/// Sources: kubernetes PRs 95981, 96778 and 100376.
+#[test]
+fn pings_find_silent_connections_in_the_patches_that_got_them_too() {
+    let pings = |text: &str| Behaviour::of(text.parse().expect("a version")).http2_ping;
+    assert!(!pings("1.18.17") && pings("1.18.18") && !pings("1.19.4") && pings("1.19.5") && pings("1.20.0"));
+}
+
+/// Source: `pkg/kubelet/nodeshutdown`; kops `pkg/model/components/kubelet.go`.
+#[test]
+fn pods_that_no_drain_evicts_stop_in_order_where_machines_wait_for_them() {
+    let app = CAREFUL
+        .replace("replicas = 4\n", "kind = \"DaemonSet\"\npool = \"workers\"\n")
+        .replace("grace = \"60s\"", "grace = \"15s\"");
+    let lost = |machine: &str| {
+        let rest = format!("{app}[strategy]\nname = \"kops\"\ninstance_groups = \"workers\"\n");
+        let text = rest.replace("pdb = { max_unavailable = 1 }\n", "");
+        let mut plan = cluster("1.30.4", "1.31.1", &text);
+        if !machine.is_empty() {
+            let sets = [format!("node_pool.workers.machine.shutdown_grace=\"{machine}\"")];
+            plan = scenario::parse("versions.toml", &scenario::document(&plan), &sets, None).expect("it reads");
+        }
+        run(&plan, 1).requests.lost
+    };
+    assert!(lost("") * 4 < lost("0s"), "{} and {}", lost(""), lost("0s"));
+}
+
+/// Sources: KEP-753; istio issue 11682, linkerd2 issue 11084.
+#[test]
+fn a_hook_of_the_app_does_not_hold_the_proxy_beside_it_unless_that_is_a_native_sidecar() {
+    let lost = |sidecar: &str| {
+        let rest = format!(
+            "{CAREFUL}restart_at = \"1m\"\n{sidecar}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"10m\"\n"
+        );
+        run(&cluster("1.30.1", "1.30.1", &rest), 1).requests.lost
+    };
+    assert_eq!((lost(""), lost("[app.web.sidecar]\nnative = true\n")), (0, 0));
+    assert!(lost("[app.web.sidecar]\n") > 0);
+}
+
+/// Source: Envoy Gateway issue 9210.
+#[test]
+fn a_probe_that_turns_red_first_empties_a_node_that_still_serves() {
+    let rest = "[app.gateway]\nreplicas = 3\nspread = \"one-per-host\"\nreadiness = { period = \"5s\", failure_threshold = 1 }\n\
+                pre_stop = \"40s\"\ngrace = \"90s\"\non_sigterm = \"drain\"\nrollout = { max_surge = 0, max_unavailable = 1 }\n\
+                restart_at = \"1m\"\nservice = \"LoadBalancer\"\nunready_at_stop = RED\n\
+                load_balancer = { preset = \"google\", external_traffic_policy = \"Local\" }\n\
+                traffic.users = { from = \"outside\", rps = 50 }\n[strategy]\nname = \"none\"\n[limits]\nhorizon = \"15m\"\n";
+    let lost = |red: &str| run(&cluster("1.33.4", "1.33.4", &rest.replace("RED", red)), 1).requests.lost;
+    assert!(lost("false") == 0 && lost("true") > 100, "{} and {}", lost("false"), lost("true"));
+}
+
+#[test]
+fn what_stops_an_upgrade_before_its_first_node_is_said_without_a_run() {
+    let plan = cluster("1.33.1", "1.35.1", "[app.web]\n[strategy]\nname = \"kops\"\nhops = \"each-minor\"\n");
+    let told: Vec<&str> = plan.warnings.messages().collect();
+    assert!(told.iter().any(|said| said.contains("etcd would go from 3.5.21 to 3.6")), "{told:?}");
+    let found = checks::all(&plan);
+    assert!(found.iter().any(|finding| finding.message.contains("cgroup v1")), "{found:?}");
+    let managed = cluster("1.33.1", "1.34.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
+    assert!(managed.warnings.is_empty(), "etcd and hosts are the cloud's");
+}
+
+#[test]
+fn a_version_beyond_the_newest_known_is_taken_for_it_and_says_so() {
+    let plan = cluster("1.36", "1.37.0-beta.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
+    assert!(plan.warnings.messages().any(|said| said.contains("Kubernetes 1.37 is not known here")));
+    let outcome = run(&plan, 1);
+    assert_eq!((outcome.upgrade.result, outcome.verdict), (UpgradeResult::Completed, Verdict::Holds));
+}
