@@ -7,6 +7,7 @@ pub mod pages;
 pub mod pool;
 pub mod quantity;
 pub(crate) mod room;
+mod shared;
 pub mod time;
 pub mod version;
 
@@ -16,6 +17,7 @@ pub use name::Name;
 pub use pages::Pages;
 pub use pool::Pool;
 pub use quantity::{IntOrPercent, Rate, Ratio};
+pub(crate) use shared::Shared;
 pub use time::{Span, Time};
 pub use version::Version;
 

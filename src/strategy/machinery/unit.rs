@@ -281,11 +281,7 @@ impl UnitRun {
                 Some(Doing::Swap(SwapRun::begin(plan, master, turn)))
             }
             Step::Transition(how) => {
-                if *how == Transition::Replace && self.successor.is_none() && has_left_etcd(current, turn.seen) {
-                    // An earlier run of the plan has launched it.
-                    self.successor = crew.left_over.pop().map(Machine::Here);
-                }
-                self.transition(*how, current, turn);
+                self.transition(*how, current, crew, turn);
                 None
             }
             Step::Gate(gate) => {
@@ -348,7 +344,11 @@ impl UnitRun {
         }
     }
 
-    fn transition(&mut self, how: Transition, node: NodeId, turn: &mut Turn<'_, '_>) {
+    fn transition(&mut self, how: Transition, node: NodeId, crew: &mut Crew<'_>, turn: &mut Turn<'_, '_>) {
+        if how == Transition::Replace && self.successor.is_none() && has_left_etcd(node, turn.seen) {
+            // An earlier run of the plan has launched it.
+            self.successor = crew.left_over.pop().map(Machine::Here);
+        }
         let (now, seen) = (turn.now(), turn.seen);
         let machine = seen.instance(node);
         let version = seen.target(machine.pool);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::base::{Id, IdVec, Name, Time, Version};
+use crate::base::{Id, Name, Shared, Time, Version};
 use crate::engine::Draws;
 use crate::world::cluster::members::MemberOrders;
 use crate::world::cluster::restore::Backups;
@@ -95,8 +95,8 @@ impl World {
         let api = Api::new(&machines, plane.from, &ctx);
         let balancers = Balancers::new(&ctx);
         let traffic = Traffic::begin(&mut ctx);
-        let cloud = Cloud::new(plane.from, spec.pools.len());
-        let static_pods = StaticPods::new(plane.replicas, plane.from);
+        let cloud = Cloud::new(plane.from, spec.pools.len()).into();
+        let static_pods = StaticPods::new(plane.replicas, plane.from).into();
         World {
             now: Time::ZERO,
             controllers: Controllers::new(Vec::new()),
@@ -104,9 +104,9 @@ impl World {
             kubelets: Kubelets::new(),
             proxies: Proxies::default(),
             routers: Routers::default(),
-            masters: IdVec::new(),
-            kubelet_clients: IdVec::new(),
-            client_kinds: IdVec::new(),
+            masters: Shared::default(),
+            kubelet_clients: Shared::default(),
+            client_kinds: Shared::default(),
             flattered: false,
             changes: Changes::default(),
             machines_changed: 0,

@@ -61,7 +61,7 @@ impl World {
                 let (kinds, proxies) = (&self.client_kinds, &self.proxies);
                 let at_work = |client| matches!(kinds[client], ClientKind::Proxy(node) if proxies.is_busy(node));
                 self.api.publish(at_work, &mut ctx!(self));
-                self.set_going(before);
+                self.set_going();
                 Ok(())
             }
             Err(error) => {
@@ -87,9 +87,9 @@ impl World {
     }
 
     /// What a commit concerns beside its watchers: load balancers, and actors that poll.
-    fn set_going(&mut self, before: Revision) {
+    fn set_going(&mut self) {
         let (mut nodes, mut endpoints) = (false, None);
-        for touched in self.store.touched(before, self.store.revision()).into_iter().flatten() {
+        for touched in self.store.last_touched() {
             match touched {
                 Touched::Node(_) => {
                     nodes = true;
@@ -129,7 +129,7 @@ impl World {
         };
         match change {
             Change::CreatePod { .. } | Change::CreatePodAt { .. } => {
-                for touched in store.touched(before, store.revision()).into_iter().flatten() {
+                for touched in store.last_touched() {
                     if let Touched::Pod(pod) = touched {
                         facts.push(Fact::PodCreated { pod });
                     }

@@ -14,7 +14,7 @@ mod routing;
 
 use std::sync::Arc;
 
-use crate::base::{IdVec, Time};
+use crate::base::{IdVec, Shared, Time};
 use crate::engine::Draws;
 use crate::engine::queue::Popped;
 use crate::world::cluster::members::MemberOrders;
@@ -78,16 +78,16 @@ pub struct World {
     proxies: Proxies,
     routers: Routers,
     balancers: Balancers,
-    cloud: Cloud,
-    static_pods: StaticPods,
+    cloud: Shared<Cloud>,
+    static_pods: Shared<StaticPods>,
     joins: Joins,
     member_orders: MemberOrders,
     backups: Backups,
     traffic: Traffic,
     probes: Probes,
-    masters: IdVec<MasterId, Master>,
-    kubelet_clients: IdVec<NodeId, ClientId>,
-    client_kinds: IdVec<ClientId, ClientKind>,
+    masters: Shared<IdVec<MasterId, Master>>,
+    kubelet_clients: Shared<IdVec<NodeId, ClientId>>,
+    client_kinds: Shared<IdVec<ClientId, ClientKind>>,
     /// Tools that validate the cluster find nothing wrong with it.
     flattered: bool,
     /// What has changed that an actor could see.

@@ -20,7 +20,7 @@ use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, Component, LeaseObject, Revision};
-use polls::Polls;
+use polls::{Found, Polls};
 
 /// First back-off of a process that keeps ending: 10 s, doubled each time.
 /// Source: kubelet `pkg/kubelet/kubelet.go` `backOffPeriod`; the first restart is immediate (`doBackOff`).
@@ -113,6 +113,8 @@ struct Candidate {
     last_exit: Time,
     /// How fast its clock runs, in percent of time.
     pace: u32,
+    /// The poll by which it last was to see the record.
+    polled: Option<Found>,
 }
 
 /// The record as it stands in the store: since which revision, and its last renewal while nobody renews it.
@@ -138,6 +140,7 @@ impl Candidate {
         });
         Candidate {
             name: Name::new("master").part(slot as u64).with(process),
+            polled: None,
             running: false,
             incarnation: 0,
             version: Version::default(),
@@ -458,19 +461,19 @@ impl Election {
         let candidate = self.candidates[master];
         let own = lease.holder == Some((master, candidate.incarnation));
         let at = if self.eager || self.record.releasing || own || self.is_released(lease, since) {
-            candidate.polls().next(from, ctx)
+            candidate.poll(from, ctx).at
         } else if self.record.renewing.is_some() {
             return;
         } else {
             let observed = self.observation(master, ctx).at;
             let duration = candidate.measures(ctx.spec.control_plane.controllers.lease_duration);
-            candidate.polls().next(from.max(observed + duration), ctx)
+            self.candidates[master].poll(from.max(observed + duration), ctx).at
         };
         ctx.at(at, event(self.component, LeaseEvent::Poll { master, alarm: candidate.alarm }));
     }
 
     /// When this follower first sees, or has seen, the record as it stands, if it stays served.
-    fn observation(&self, master: MasterId, ctx: &Ctx<'_>) -> Seen {
+    fn observation(&mut self, master: MasterId, ctx: &Ctx<'_>) -> Seen {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let candidate = &self.candidates[master];
         let record = ctx.store.lease(self.component).1;
@@ -486,8 +489,9 @@ impl Election {
         match candidate.seen {
             Some(seen) if seen.record == record && (seen.renewal >= renewal || record != self.record.since) => seen,
             Some(_) | None => {
-                let from = renewal.max(candidate.served_since);
-                Seen { record, renewal, at: candidate.polls().next(from, ctx) }
+                let found = candidate.poll(renewal.max(candidate.served_since), ctx);
+                self.candidates[master].polled = Some(found);
+                Seen { record, renewal, at: found.at }
             }
         }
     }
@@ -505,8 +509,9 @@ impl Election {
 }
 
 impl Candidate {
-    fn polls(&self) -> Polls {
-        Polls { name: self.name.part(u64::from(self.incarnation)), first: self.started }
+    /// Its first poll at or after `from`.
+    fn poll(&self, from: Time, ctx: &Ctx<'_>) -> Found {
+        Polls { name: self.name.part(u64::from(self.incarnation)), first: self.started }.next(from, self.polled, ctx)
     }
 }
 

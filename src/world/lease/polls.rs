@@ -14,7 +14,7 @@ const MARK: Span = Span::mins(10);
 const JITTER_TENTHS: u64 = 12;
 
 /// The polls of one process.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Polls {
     /// The process's lineage, its incarnation included.
     pub(super) name: Name,
@@ -22,9 +22,20 @@ pub(super) struct Polls {
     pub(super) first: Option<Time>,
 }
 
+/// A poll that was found; a later one is found from there.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Found {
+    pub(super) at: Time,
+    of: Polls,
+    /// It is the first from this moment on.
+    from: Time,
+    /// The gaps that follow it.
+    gaps: Draw,
+}
+
 impl Polls {
     /// The first poll at or after `from`.
-    pub(super) fn next(self, from: Time, ctx: &Ctx<'_>) -> Time {
+    pub(super) fn next(self, from: Time, earlier: Option<Found>, ctx: &Ctx<'_>) -> Found {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let jitter = retry * JITTER_TENTHS / 10;
         let from = self.first.map_or(from, |first| from.max(first));
@@ -32,16 +43,19 @@ impl Polls {
         loop {
             let begin = Time::ZERO + MARK * mark;
             let end = begin + MARK;
-            let mut draw = ctx.draw(Purpose::LeasePoll, self.name, mark);
-            let mut poll = match self.first {
-                Some(first) if first >= begin => first,
-                Some(_) | None => begin + residual(retry, jitter, &mut draw),
+            let known =
+                earlier.filter(|found| found.of == self && found.from <= from && (begin..end).contains(&found.at));
+            let mut draw = known.map_or_else(|| ctx.draw(Purpose::LeasePoll, self.name, mark), |found| found.gaps);
+            let mut poll = match (known, self.first) {
+                (Some(found), _) => found.at,
+                (None, Some(first)) if first >= begin => first,
+                (None, Some(_) | None) => begin + residual(retry, jitter, &mut draw),
             };
             while poll < from {
                 poll += (retry + draw.span_below(jitter)).max(Span::nanos(1));
             }
             if poll < end {
-                return poll;
+                return Found { at: poll, of: self, from, gaps: draw };
             }
             mark += 1;
         }

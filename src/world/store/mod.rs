@@ -20,7 +20,7 @@ pub use pods::Pods;
 
 use std::sync::Arc;
 
-use crate::base::{Id, IdVec, Name};
+use crate::base::{Id, IdVec, Name, Shared};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId, SetId, VolumeId, ZoneId};
 use crate::world::spec::Spec;
@@ -74,15 +74,15 @@ pub struct Store {
     /// Pods, and what the EndpointSlices say of each.
     pods: Pods,
     /// Nodes, by machine.
-    nodes: Versions<NodeId, NodeObject>,
+    nodes: Shared<Versions<NodeId, NodeObject>>,
     /// Budgets.
     budgets: Versions<BudgetId, BudgetObject>,
     /// ReplicaSets.
-    sets: Versions<SetId, SetObject>,
+    sets: Shared<Versions<SetId, SetObject>>,
     /// Deployments.
-    deployments: Versions<AppId, DeploymentObject>,
+    deployments: Shared<Versions<AppId, DeploymentObject>>,
     /// What selects and weighs the pods of each app's Service.
-    routes: Versions<AppId, RouteObject>,
+    routes: Shared<Versions<AppId, RouteObject>>,
     leases: [LeaseObject; 2],
     lease_since: [Revision; 2],
     /// Volumes. Few, and read as they are now: who follows them is told of each change.
@@ -90,7 +90,7 @@ pub struct Store {
     /// Volumes on nodes' own disks, by app.
     local: IdVec<AppId, Vec<Option<LocalVolume>>>,
     /// Each machine's failure domain.
-    zones: IdVec<NodeId, ZoneId>,
+    zones: Shared<IdVec<NodeId, ZoneId>>,
     /// Ordinals of StatefulSets' pods, nodes of DaemonSets'; in order of creation.
     indices: Vec<(PodId, u32)>,
     /// Pods whose object exists, by app, in order of creation.
@@ -110,16 +110,16 @@ impl Store {
             revision: Revision(1),
             log: Log::new(Revision(1)),
             pods: Pods::default(),
-            nodes: Versions::new(),
+            nodes: Shared::default(),
             budgets: Versions::new(),
-            sets: Versions::new(),
-            deployments: Versions::new(),
-            routes: Versions::new(),
+            sets: Shared::default(),
+            deployments: Shared::default(),
+            routes: Shared::default(),
             leases: [LeaseObject::default(); 2],
             lease_since: [Revision(1); 2],
             volumes: IdVec::new(),
             local: spec.apps.iter().map(disks::of).collect(),
-            zones: IdVec::new(),
+            zones: Shared::default(),
             indices: Vec::new(),
             of_app: IdVec::new(),
             on_node: IdVec::new(),
@@ -248,6 +248,12 @@ impl Store {
     #[inline]
     pub fn touched(&self, from: Revision, to: Revision) -> Option<impl Iterator<Item = Touched> + '_> {
         self.reaches_back(from).then(|| self.log.between(from, to))
+    }
+
+    /// What the newest write has touched, as much of it as the window holds.
+    #[inline]
+    pub(crate) fn last_touched(&self) -> impl Iterator<Item = Touched> + '_ {
+        self.log.between(Revision(self.revision.0 - 1), self.revision)
     }
 
     /// Pods whose endpoint was written after `from` up to and including `to`, oldest first; a pod may come twice.

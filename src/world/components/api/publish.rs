@@ -87,7 +87,7 @@ impl Api {
         let revision = ctx.store.revision();
         let before = Revision(revision.0 - 1);
         let (mut controllers, mut scheduler, mut proxies, mut kubelet) = (false, false, false, None);
-        for touched in ctx.store.touched(before, revision).into_iter().flatten() {
+        for touched in ctx.store.last_touched() {
             match touched {
                 Touched::Pod(pod) => {
                     controllers = true;
