@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::base::{Id, Name, Span, Time};
 use crate::engine::Draws;
-use crate::fault::{Aim, FaultSpec, PlanUnit, Target, Trigger, Victim};
+use crate::fault::{Aim, FaultSpec, PlanUnit, Strike, Target, Trigger, Victim};
 use crate::observe::Heard;
 use crate::scenario::Scenario;
 use crate::world::cluster::World;
@@ -163,11 +163,11 @@ impl Faults {
         self.due > 0 && self.states.iter().filter(past).count() < self.due as usize
     }
 
-    /// Where there is one fault only, and it has not struck: when it will, and what would mend it as things stand.
-    pub(super) fn only_one_to_come(&self, world: &World) -> Option<(Time, Disturbance)> {
+    /// Where there is one fault only, and it has not struck: when it will, and what it would do as things stand.
+    pub(super) fn only_one_to_come(&self, world: &World) -> Option<(Time, Strike)> {
         let ([spec], [State::Armed(at)]) = (&self.specs[..], &self.states[..]) else { return None };
-        let (_, repair) = spec.strike(victim(spec.target, spec.kind.aim, world)?)?;
-        Some((*at, repair?.1))
+        let (disturbance, repair) = spec.strike(victim(spec.target, spec.kind.aim, world)?)?;
+        Some((*at, Strike { disturbance, repair: repair.map(|(_, mends)| mends) }))
     }
 
     /// When one last struck or was repaired: what it kept from happening can happen since then.

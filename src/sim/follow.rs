@@ -111,14 +111,21 @@ impl Simulation {
         Ok(Some((self.complete(scenario, watch)?, false)))
     }
 
-    /// Whether its only fault is due, and over as it strikes: what it befalls is gone, or the plan leaves it no occasion to
+    /// Whether its only fault is due, and over as it strikes: what it befalls is not there, or the plan leaves it no occasion to
     /// show. Nothing has to come back to how it would be, then.
     fn is_spared(&mut self, scenario: &Scenario, calm: &Calm) -> Result<bool, InternalError> {
-        let Some((at, mends)) = self.faults.only_one_to_come(&self.world) else { return Ok(false) };
-        if self.world.effects().queue.next_time() != Some(at) || !self.world.is_past(mends, &calm.end) {
+        let Some((at, strike)) = self.faults.only_one_to_come(&self.world) else { return Ok(false) };
+        let is_idle = match strike.repair {
+            Some(mends) => self.world.is_past(mends, &calm.end),
+            None => self.world.finds_nothing(strike.disturbance),
+        };
+        if !is_idle || self.world.effects().queue.next_time() != Some(at) {
             return Ok(false);
         }
-        Ok(self.advance(scenario, at + Span::nanos(1))? == Held::Moment && !self.is_under_way(calm))
+        let events = self.events;
+        self.advance(scenario, at + Span::nanos(1))?;
+        // Another event of the same moment may have given it something to befall.
+        Ok(self.events == events + 1 && !self.is_under_way(calm))
     }
 
     /// What has come of it so far, unless that tells too little.

@@ -458,6 +458,20 @@ fn a_fault_that_nothing_in_the_plan_would_show_ends_its_run() {
 }
 
 #[test]
+fn the_restart_of_a_proxy_is_over_as_it_strikes_unless_requests_pass_its_rules() {
+    let events = |clients: &str, kind: &str| {
+        let path = crate::common::path("book-ch18");
+        let from = format!("app.web.traffic.new.from=\"{clients}\"");
+        let plan = rollproof::scenario::load(&path, &[from], None).expect("it loads");
+        proved(&plan, &Ask { seeds: 1, ..asked(1, &[kind], &["completion"]) }).stages[1].tally.events
+    };
+    // kops boots no machine again: those runs end as their fault strikes.
+    let is_spared =
+        |clients| events(clients, "kube-proxy-restart") * 99 < events(clients, "reboot-never-returns") * 100;
+    assert!(is_spared("pool:clients") && !is_spared("pool:workers"));
+}
+
+#[test]
 fn fail_fast_ends_with_the_first_batch_that_refutes_and_its_certificate_holds() {
     let (plan, ask) = (masters(3, ""), Ask { seeds: 400, bound: 0.02, ..asked(1, &["core"], &["etcd-quorum"]) });
     let first = proved_in(&plan, &ask, Manner { fail_fast: true, ..Manner::default() });

@@ -28,6 +28,19 @@ impl World {
         self.is_gone(mends) || last.is_some() && last == end.last_occasion(mends)
     }
 
+    /// Whether this would change nothing now: the restart of a kubelet that does not run, or of a kube-proxy whose rules no
+    /// request passes.
+    pub(crate) fn finds_nothing(&self, disturbance: Disturbance) -> bool {
+        match disturbance {
+            Disturbance::RestartProxy(node) => self.proxies.client(node).is_none(),
+            Disturbance::Kubelet(KubeletDisturbance::Restart(node)) | Disturbance::RestartKubelet(node) => {
+                self.kubelets.is_down(node)
+            }
+            // Any other is taken to show, which costs a longer run and no truth.
+            _ => false,
+        }
+    }
+
     /// Whether the machine, or the pod, that this mends is gone for good.
     fn is_gone(&self, mends: Disturbance) -> bool {
         match mends {
