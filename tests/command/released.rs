@@ -34,6 +34,7 @@ fn certificates_of_each_later_release_are_asked_anew_and_hold() {
         ("fail-fast.json", 5, "three-masters is refuted"),
         ("pairs.json", 5, "three-workers holds"),
         ("dead-tool.json", 6, "kcp-surge holds"),
+        ("book.json", 7, "book-ch18 holds"),
     ] {
         let (code, said) = ran(home.path(), &["verify", &released(file).to_string_lossy()]);
         let said = said.split_whitespace().collect::<Vec<_>>().join(" ");

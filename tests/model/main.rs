@@ -24,6 +24,7 @@ mod probes;
 mod public_cases;
 mod rollouts;
 mod sanity;
+mod services;
 mod shipped;
 mod tools;
 mod versions;

@@ -325,7 +325,12 @@ impl ControllerManager {
         }
         let desk = desk!(self, machines);
         match event {
-            ControllersEvent::Reconcile { key, .. } => self.reconcile(key, &desk, ctx),
+            ControllersEvent::Reconcile { key, .. } => {
+                if self.queue.take(key, ctx) {
+                    self.reconcile(key, &desk, ctx);
+                    self.work_on(key, &desk, ctx);
+                }
+            }
             ControllersEvent::RolloutRecheck { app, .. } => self.rollout_changed(app, &desk, ctx),
             ControllersEvent::JobGoesOn { set, .. } => self.sets.check(set, &self.cache, &mut self.queue, &desk, ctx),
             ControllersEvent::ProgressDeadline { app, .. } => {
@@ -347,10 +352,15 @@ impl ControllerManager {
         }
     }
 
-    fn reconcile(&mut self, key: Key, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
-        if !self.queue.take(key, ctx.now) {
-            return;
+    /// A worker that is done with its object takes up those that wait, until one of them needs a write.
+    fn work_on(&mut self, mut done: Key, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
+        while let Some(key) = self.queue.next(done) {
+            self.reconcile(key, desk, ctx);
+            done = key;
         }
+    }
+
+    fn reconcile(&mut self, key: Key, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         match key {
             Key::Deployment(app) => self.workload(app, desk, ctx),
             Key::Endpoints(app) => self.endpoints.reconcile(app, &mut self.queue, desk, ctx),
@@ -422,6 +432,7 @@ impl ControllerManager {
             Key::Deployment(_) | Key::Budget(_) | Key::Taints(_) => {}
         }
         self.queue.settle(key, settled, desk, ctx);
+        self.work_on(key, desk, ctx);
     }
 }
 

@@ -24,6 +24,7 @@ mod taint_eviction;
 mod tests;
 mod victims;
 mod volumes;
+mod workers;
 mod workqueue;
 mod zones;
 

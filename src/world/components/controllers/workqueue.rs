@@ -1,6 +1,7 @@
 //! Queues of objects to reconcile: each object once, none while its writes are under way, failures with back-off.
 
 use super::desk::Desk;
+use super::workers::{Controller, Workers};
 use super::{ControllersEvent, Key};
 use crate::base::{Id, IdVec, Name, Span, Time};
 use crate::world::behaviour::Behaviour;
@@ -25,6 +26,7 @@ struct Slot {
     due: Time,
     /// Waits out a back-off.
     backing_off: bool,
+    turn: Turn,
     /// Writes without an answer yet.
     busy: u32,
     /// Something was heard meanwhile.
@@ -34,7 +36,32 @@ struct Slot {
     failures: u32,
 }
 
-const IDLE: Slot = Slot { due: Time::NEVER, backing_off: false, busy: 0, dirty: false, failed: false, failures: 0 };
+impl Slot {
+    fn is_queued(&self) -> bool {
+        self.turn == Turn::InLine || self.due != Time::NEVER && !self.backing_off
+    }
+}
+
+/// How an object stands with the workers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Turn {
+    /// It needs none yet.
+    NotYet,
+    /// It waits for one, who will see all that is heard until then.
+    InLine,
+    /// One of this controller's holds it.
+    Held(Controller),
+}
+
+const IDLE: Slot = Slot {
+    due: Time::NEVER,
+    backing_off: false,
+    turn: Turn::NotYet,
+    busy: 0,
+    dirty: false,
+    failed: false,
+    failures: 0,
+};
 
 /// How an object's writes went, all of them answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +76,7 @@ pub(super) struct Settled {
 #[derive(Clone, Debug)]
 pub(super) struct Workqueue {
     slots: [Vec<Slot>; 5],
+    workers: Workers,
     apps: IdVec<AppId, Name>,
     budgets: IdVec<BudgetId, Name>,
 }
@@ -58,6 +86,7 @@ impl Workqueue {
     pub(super) fn new(spec: &Spec) -> Workqueue {
         Workqueue {
             slots: std::array::from_fn(|_| Vec::new()),
+            workers: Workers::default(),
             apps: spec.apps.iter().map(|app| Name::new(&app.name)).collect(),
             budgets: spec.budgets.iter().map(|budget| Name::new(&budget.name)).collect(),
         }
@@ -68,7 +97,7 @@ impl Workqueue {
         let slot = self.slot(key);
         if slot.busy > 0 {
             slot.dirty = true;
-        } else if slot.due == Time::NEVER || slot.backing_off {
+        } else if !slot.is_queued() {
             let name = self.name(key, desk, ctx);
             let mut draw = ctx.draw(Purpose::Reconcile, name, desk.cursor.0);
             let due = ctx.now + ctx.spec.timings.reconcile.sample(&mut draw);
@@ -78,16 +107,32 @@ impl Workqueue {
     /// Whether adding this object would change nothing.
     pub(super) fn has(&mut self, key: Key) -> bool {
         let slot = self.slot(key);
-        if slot.busy > 0 { slot.dirty } else { slot.due != Time::NEVER && !slot.backing_off }
+        if slot.busy > 0 { slot.dirty } else { slot.is_queued() }
     }
-    /// Whether this object's turn is now; it leaves the queue.
-    pub(super) fn take(&mut self, key: Key, now: Time) -> bool {
+    /// Whether this object is due now, and a worker takes it up. If none is free, [`Workqueue::next`] will bring it.
+    pub(super) fn take(&mut self, key: Key, ctx: &Ctx<'_>) -> bool {
         let slot = self.slot(key);
-        let due = slot.due == now && slot.busy == 0;
-        if due {
-            slot.due = Time::NEVER;
+        if slot.due != ctx.now {
+            return false;
         }
-        due
+        slot.due = Time::NEVER;
+        if slot.busy > 0 || slot.turn == Turn::InLine {
+            slot.dirty |= slot.busy > 0;
+            return false;
+        }
+        let controller = Controller::of(key, ctx);
+        let is_taken = self.workers.take_up(controller, key);
+        self.slot(key).turn = if is_taken { Turn::Held(controller) } else { Turn::InLine };
+        is_taken
+    }
+    /// The worker of this object lets go of it, unless it waits for answers: what it takes up next.
+    pub(super) fn next(&mut self, after: Key) -> Option<Key> {
+        let slot = self.slot(after);
+        let (Turn::Held(controller), 0) = (slot.turn, slot.busy) else { return None };
+        slot.turn = Turn::NotYet;
+        let next = self.workers.go_on(controller)?;
+        self.slot(next).turn = Turn::Held(controller);
+        Some(next)
     }
     /// A write for this object is on its way.
     pub(super) fn sent(&mut self, key: Key) {

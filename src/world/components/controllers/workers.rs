@@ -1,0 +1,99 @@
+//! Each controller has a few workers, and a worker holds its object until all writes for it are answered.
+//!
+//! So where a controller's rate limit is reached, objects wait, and not writes: what is written is what was heard last.
+
+use std::collections::VecDeque;
+
+use super::Key;
+use crate::world::messages::effects::Ctx;
+use crate::world::spec::{Keeper, WorkloadKind};
+
+/// A controller with a queue of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Controller {
+    Deployment,
+    StatefulSet,
+    DaemonSet,
+    ReplicaSet,
+    Job,
+    EndpointSlice,
+    Disruption,
+    NodeLifecycle,
+}
+
+impl Controller {
+    const COUNT: usize = Controller::NodeLifecycle as usize + 1;
+
+    /// Whose object this is.
+    pub(super) fn of(key: Key, ctx: &Ctx<'_>) -> Controller {
+        match key {
+            Key::Deployment(app) => match ctx.spec.apps[app].kind {
+                WorkloadKind::Deployment => Controller::Deployment,
+                WorkloadKind::StatefulSet { .. } => Controller::StatefulSet,
+                WorkloadKind::DaemonSet { .. } => Controller::DaemonSet,
+            },
+            Key::Set(set) if ctx.spec.apps[ctx.store.sets().now(set).app].keeper == Keeper::Job => Controller::Job,
+            Key::Set(_) => Controller::ReplicaSet,
+            Key::Endpoints(_) => Controller::EndpointSlice,
+            Key::Budget(_) => Controller::Disruption,
+            Key::Taints(_) => Controller::NodeLifecycle,
+        }
+    }
+
+    /// How many objects it works at, at most. Source, alike in 1.25 and 1.36: `pkg/controller/*/config/v1alpha1/defaults.go`
+    /// (`Concurrent...Syncs`); `Run` in `disruption.go` and in `node_lifecycle_controller.go`.
+    const fn workers(self) -> u8 {
+        match self {
+            Controller::Disruption => 1,
+            Controller::DaemonSet => 2,
+            Controller::Deployment
+            | Controller::StatefulSet
+            | Controller::ReplicaSet
+            | Controller::Job
+            | Controller::EndpointSlice => 5,
+            Controller::NodeLifecycle => 8,
+        }
+    }
+}
+
+/// The workers of all controllers of one process.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Workers {
+    at_work: [u8; Controller::COUNT],
+    /// Objects that found none free, in order.
+    lines: [VecDeque<Key>; Controller::COUNT],
+}
+
+impl Workers {
+    /// Whether one is free, and takes this object up. Otherwise it joins the line.
+    pub(super) fn take_up(&mut self, controller: Controller, key: Key) -> bool {
+        let is_free = self.at_work[controller as usize] < controller.workers();
+        match is_free {
+            true => self.at_work[controller as usize] += 1,
+            false => self.lines[controller as usize].push_back(key),
+        }
+        is_free
+    }
+
+    /// One is done with its object: the next that it takes up, or it is free.
+    pub(super) fn go_on(&mut self, controller: Controller) -> Option<Key> {
+        let next = self.lines[controller as usize].pop_front();
+        self.at_work[controller as usize] -= u8::from(next.is_none());
+        next
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::ids::{AppId, BudgetId};
+
+    #[test]
+    fn objects_wait_in_order_for_a_worker_of_their_own_controller() {
+        let (mut workers, budgets) = (Workers::default(), [0, 1, 2].map(|budget| Key::Budget(BudgetId(budget))));
+        assert_eq!(budgets.map(|key| workers.take_up(Controller::Disruption, key)), [true, false, false]);
+        assert!(workers.take_up(Controller::EndpointSlice, Key::Endpoints(AppId(0))));
+        assert_eq!([(); 3].map(|()| workers.go_on(Controller::Disruption)), [Some(budgets[1]), Some(budgets[2]), None]);
+        assert!(workers.take_up(Controller::Disruption, budgets[0]));
+    }
+}

@@ -1,0 +1,34 @@
+//! Many Services that change at once: their endpoints are written at the controller's rate, 20 a second.
+
+use rollproof::scenario::{self, Scenario};
+use rollproof::sim::outcome::Verdict;
+
+use crate::common::run;
+
+/// 120 Services whose nodes are all drained together: a round of writes takes 6 s.
+fn services(pre_stop: &str) -> Scenario {
+    let app = |number| {
+        format!(
+            "[app.app-{number}]\nreplicas = 10\nreadiness.period = \"2s\"\npre_stop = \"{pre_stop}\"\n\
+             on_sigterm = \"drain\"\npdb.max_unavailable = \"50%\"\ntraffic.users = {{ from = \"pool:clients\", rps = 10 }}\n"
+        )
+    };
+    let text = format!(
+        "schema = 1\nname = \"services\"\ncluster.version = {{ from = \"1.33.4\", to = \"1.34.2\" }}\n\
+         [[node_pool]]\nname = \"workers\"\ncount = 20\ncpu = 64000\nmemory = 256000\n\
+         [[node_pool]]\nname = \"clients\"\ncount = 1\nupgrade = false\nruns_apps = false\n\
+         [strategy]\nname = \"kops\"\nmax_surge = \"100%\"\n{}",
+        (0..120).map(app).collect::<String>()
+    );
+    scenario::parse("services.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
+}
+
+/// A Service waits for a worker, who writes what was heard by then. A write that waited in its place would need a second round.
+#[test]
+fn a_pre_stop_must_outlast_one_round_of_all_services_and_not_two() {
+    for seed in 1..=2 {
+        assert!(run(&services("4s"), seed).requests.lost > 0, "seed {seed}");
+        let outcome = run(&services("9s"), seed);
+        assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
+    }
+}
