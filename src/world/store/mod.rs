@@ -318,3 +318,22 @@ impl Store {
         self.log.push(self.revision, touched, node);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Time;
+    use crate::world::testkit::small_spec;
+
+    #[test]
+    fn a_write_that_is_larger_than_the_window_still_says_whom_it_concerns() {
+        let mut store = Store::new(&small_spec());
+        for _ in 0..=history::WINDOW {
+            store.apply(&Change::CreatePod { set: SetId(0) }, Time::ZERO).unwrap();
+        }
+        let (before, pods) = (store.revision(), store.pods().ids().map(|pod| (pod, Endpoint::Ready)).collect());
+        store.apply(&Change::Endpoints { app: AppId(0), pods }, Time::ZERO).unwrap();
+        assert!(store.touched(before, store.revision()).is_none(), "watchers list anew");
+        assert!(matches!(store.last_touched().next(), Some(Touched::Endpoint(_))));
+    }
+}
