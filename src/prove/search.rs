@@ -1,5 +1,7 @@
 //! The search: no fault over seeds; one fault, enumerated; faults at random moments over seeds; pairs, enumerated.
 
+use std::sync::atomic::AtomicBool;
+
 use super::alike::{Manner, Reach};
 use super::ask::Ask;
 use super::batch::{Crew, Failed, Work, in_time};
@@ -19,8 +21,8 @@ use crate::engine::fingerprint;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws::{self, Completion};
 use crate::scenario::Scenario;
-use crate::sim::MODEL_VERSION;
 use crate::sim::outcome::{ScenarioId, Verdict};
+use crate::sim::{self, MODEL_VERSION, Watch};
 use crate::statistics::sequential::RateTest;
 
 /// The seed whose draws an enumeration has.
@@ -231,6 +233,7 @@ impl Search<'_, '_, '_> {
             says: says(&held_to(plan, ask, faults, &self.terms), faults > 0 && !gives_exposure(plan, faults)),
         });
         let weighed = self.weighed();
+        let next = if verdict == Verdict::Holds { never_struck(plan, self.crew.stop()) } else { Vec::new() };
         let mut digest = blake3::Hasher::new();
         self.stages.iter().for_each(|stage| {
             digest.update(stage.tally.digest.as_bytes());
@@ -244,7 +247,7 @@ impl Search<'_, '_, '_> {
             verdict,
             finding: finding(verdict, ask, &self.stages, counterexample.as_ref()),
             quiet_day: QuietDay::all(&self.stages),
-            next: Vec::new(),
+            next,
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             scope: Scope {
                 faults: ask.faults,
@@ -298,6 +301,19 @@ impl Search<'_, '_, '_> {
         }
         missing
     }
+}
+
+/// What to do about faults of the plan's own that strike nobody: that it holds says nothing of those.
+fn never_struck(plan: &Scenario, stop: &AtomicBool) -> Vec<String> {
+    let run = || sim::run(plan, ENUMERATED_SEED, Watch { stop: Some(stop), ..Watch::default() });
+    let Some(Ok(finished)) = (!plan.faults.is_empty()).then(run) else { return Vec::new() };
+    let told = |fault: &String| {
+        format!(
+            "With seed {ENUMERATED_SEED} this fault of the scenario never struck: {fault}. Give it a moment that this plan \
+             has, a time or a phase of the timeline."
+        )
+    };
+    finished.outcome.never_struck.iter().map(told).collect()
 }
 
 /// Kinds that were asked for and that nothing in this cluster can be hit by.

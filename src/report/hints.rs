@@ -116,7 +116,8 @@ fn for_loss(loss: Loss, app: &str) -> String {
         ),
         Loss::BlackHole => format!(
             "black-hole: requests for {app} went to an address nobody answers for. Drain and detach a machine before \
-             it stops, and wait until its load balancer has forgotten it."
+             it stops, and wait until its load balancer has forgotten it; give pods a pre_stop that outlasts their \
+             endpoint."
         ),
         Loss::NoEndpoint => format!(
             "no-endpoint: {app} had no ready pod. Run two or more, spread them over nodes, and give them a budget \

@@ -541,3 +541,16 @@ fn the_shortcuts_of_a_large_proof_find_what_its_sample_of_whole_runs_finds() {
     assert!(found.both_ways > 50 && found.missed_kinds.is_empty(), "{found:?}");
     assert_eq!(found.refuted_until_over, found.refuted_to_the_end);
 }
+
+#[test]
+fn a_proof_that_holds_names_a_fault_of_the_scenario_that_never_struck() {
+    let next = |at: &str| {
+        let plan =
+            masters(3, &format!("[[fault]]\nkind = \"scheduler-crash\"\ntarget = \"master-1\"\nat = \"{at}\"\n"));
+        let proof = proved(&plan, &asked(0, &[], &[]));
+        assert_eq!(proof.verdict, Verdict::Holds);
+        proof.next.concat()
+    };
+    assert!(next("master-2:surge-wait").contains("never struck: scheduler-crash at master-1"));
+    assert_eq!(next("10s"), "");
+}
