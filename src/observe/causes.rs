@@ -204,8 +204,25 @@ pub fn leading_to(trace: &Trace, last: usize) -> Vec<usize> {
         let first = places.first().copied().unwrap_or(began);
         places.extend((first..last).filter(|place| thing(&trace.records[*place].fact) == Thing::Pod(pod)));
     }
+    // Nothing has befallen the machine of a client with which it begins: its server has failed it.
+    let first = places.first().copied().unwrap_or(last);
+    if is_cut_off(trace, first) {
+        places.extend(told_by(Story { of_masters: true, ..Story::default() }, trace, first));
+    }
     places.remove(&last);
-    places.into_iter().chain([last]).collect()
+    let mut chain: Vec<usize> = [last].into_iter().chain(places.into_iter().rev()).collect();
+    // Clients that lose their server together are not each other's causes.
+    chain.dedup_by(|earlier, later| {
+        is_cut_off(trace, *earlier)
+            && is_cut_off(trace, *later)
+            && trace.records[*earlier].at == trace.records[*later].at
+    });
+    chain.reverse();
+    chain
+}
+
+fn is_cut_off(trace: &Trace, place: usize) -> bool {
+    matches!(trace.records[place].fact, Fact::ClientServed { served: false, .. })
 }
 
 /// Where the exposure began that a loss belongs to.

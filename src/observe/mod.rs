@@ -12,6 +12,7 @@ pub mod own;
 pub mod probed;
 pub mod tell;
 pub mod trace;
+pub(crate) mod unheard;
 
 use crate::base::{Span, Time};
 use crate::world::messages::fact::Fact;

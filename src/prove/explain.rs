@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::reference::reference;
 use crate::observe::trace::{Record, Trace};
+use crate::observe::unheard::Unheard;
 use crate::observe::{laws, tell};
 use crate::sim::Finished;
 use crate::sim::outcome::{LIMIT, Reason};
@@ -27,11 +28,24 @@ pub struct Step {
 
 /// The chain of a reason of a finished run, one line a step.
 pub fn reason(finished: &Finished, reason: &Reason) -> Vec<String> {
-    steps(finished, reason).iter().map(|step| format!("{}{}", "  ".repeat(step.depth), step.text)).collect()
+    lines(&steps(finished, reason))
+}
+
+pub(super) fn lines(steps: &[Step]) -> Vec<String> {
+    steps.iter().map(|step| format!("{}{}", "  ".repeat(step.depth), step.text)).collect()
 }
 
 /// The chains of a reason of a finished run; empty where it has no history.
 pub fn steps(finished: &Finished, reason: &Reason) -> Vec<Step> {
+    let mut steps = beginning(finished, reason);
+    if let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) {
+        steps.extend(Unheard::of(trace).into_iter().flat_map(|unheard| meanwhile(trace, unheard)));
+    }
+    steps
+}
+
+/// Those that tell how it began.
+pub(super) fn beginning(finished: &Finished, reason: &Reason) -> Vec<Step> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let after = |record: &&Record| record.at.secs_f64() + 1e-9 >= reason.at_s;
     let found = trace.records.iter().position(|record| after(&record) && shows(reason, &record.fact));
@@ -73,6 +87,17 @@ fn step(trace: &Trace, place: usize, depth: usize) -> Step {
     let record = &trace.records[place];
     let text = format!("{} {}", record.at, tell::fact(&record.fact, &trace.names));
     Step { depth, text, reference: reference(&record.fact) }
+}
+
+/// Who was away during the longest exposure, why, and how both ended.
+fn meanwhile(trace: &Trace, Unheard { exposure, absence }: Unheard) -> Vec<Step> {
+    let text = format!("the longest exposure lasted {:.1} s; meanwhile:", exposure.length(trace).as_secs_f64());
+    let mut steps = vec![Step { depth: 0, text, reference: None }];
+    steps.extend(chain(trace, absence.from).into_iter().map(|step| Step { depth: step.depth + 1, ..step }));
+    let ends: BTreeSet<usize> =
+        [absence.to, exposure.last_time_out(trace), exposure.to].into_iter().flatten().collect();
+    steps.extend(ends.into_iter().map(|place| step(trace, place, 1)));
+    steps
 }
 
 /// Why each voter that is down is down, and then that there is no quorum.

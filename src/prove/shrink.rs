@@ -152,15 +152,15 @@ impl<'s> Shrink<'s> {
     /// stands.
     pub(super) fn as_found(&mut self, found: &Finished) -> Option<Vec<String>> {
         (self.tries, self.events) = (1, found.outcome.events);
-        let chain = self.chain(found);
-        (self.mechanism, self.ends) = (mechanism(&found.outcome), ends(&chain));
-        self.breaks(&found.outcome).then_some(chain)
+        (self.mechanism, self.ends) = (mechanism(&found.outcome), ends(&self.chain(found)));
+        let reason = found.outcome.reasons.iter().find(|reason| reason.law == self.law);
+        reason.filter(|_| self.breaks(&found.outcome)).map(|reason| explain::reason(found, reason))
     }
 
     /// The chain of causes that led to the breach.
     fn chain(&self, finished: &Finished) -> Vec<String> {
         let reason = finished.outcome.reasons.iter().find(|reason| reason.law == self.law);
-        reason.map(|reason| explain::reason(finished, reason)).unwrap_or_default()
+        reason.map(|reason| explain::lines(&explain::beginning(finished, reason))).unwrap_or_default()
     }
 
     /// Whether that chain begins and ends as the one that was found.

@@ -2,11 +2,12 @@
 
 use rollproof::observe::causes::leading_to;
 use rollproof::observe::trace::Trace;
+use rollproof::prove::explain;
 use rollproof::scenario::{self, Scenario};
 use rollproof::world::fact::{Fact, Loss, Unit};
 use rollproof::world::ids::NodeId;
 
-use crate::common::finished;
+use crate::common::{finished, load};
 
 /// Six apps on twelve nodes, whose pods exit at once when they are told to.
 fn fleet(strategy: &str) -> Scenario {
@@ -56,4 +57,37 @@ fn what_befalls_a_pod_begins_with_the_step_of_its_own_machine() {
             assert!(step.is_some() && step == host, "{strategy}: {told:?}");
         }
     }
+}
+
+/// What is told of the exposure that a fault brings about in a shipped scenario.
+fn exposure_told(scenario: &str, fault: &str) -> String {
+    let run = finished(&load(scenario, &[&format!("fault=[{{ {fault} }}]")]), 1, true);
+    let reason = run.outcome.reasons.iter().find(|reason| reason.law == "no-exposure").expect("users are exposed");
+    explain::reason(&run, reason).join("\n")
+}
+
+#[test]
+fn an_exposure_says_who_was_away_meanwhile_and_why() {
+    for (kind, target, why, who) in [
+        ("pod-delete", "web-0", "master-1 is replaced", "the controller manager on master-1 leads no longer"),
+        ("node-power-off", "master-1", "node-power-off at master-1", "kube-proxy on clients-1 is cut off"),
+    ] {
+        let fault = format!("kind = '{kind}', target = '{target}', at = 'master-1:detaching', offset = '4s999ms'");
+        let told = exposure_told("book-ch18", &fault);
+        let meanwhile = told.split_once("meanwhile:").map_or("", |(_, meanwhile)| meanwhile);
+        assert!(meanwhile.contains(why) && meanwhile.contains(who), "{told}");
+        assert!(!meanwhile.contains("the kubelet on clients-1"), "who is cut off with it is no cause: {told}");
+    }
+}
+
+#[test]
+fn an_exposure_of_which_all_have_heard_names_nobody() {
+    let told = exposure_told("book-ch18", "kind = 'pod-crash', target = 'web-0', at = '10s'");
+    assert!(told.contains("pod-crash") && !told.contains("meanwhile"), "{told}");
+}
+
+#[test]
+fn kubelets_that_are_cut_off_lead_back_to_their_servers_etcd() {
+    let told = exposure_told("kcp-surge", "kind = 'orchestrator-crash', at = 'master-3:draining'");
+    assert!(told.split("is cut off").next().is_some_and(|before| before.contains("etcd on master-3")), "{told}");
 }

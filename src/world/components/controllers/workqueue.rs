@@ -116,6 +116,7 @@ impl Workqueue {
             return false;
         }
         slot.due = Time::NEVER;
+        // A rollout's deadline writes out of turn.
         if slot.busy > 0 || slot.turn == Turn::InLine {
             slot.dirty |= slot.busy > 0;
             return false;
