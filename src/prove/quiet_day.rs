@@ -5,6 +5,7 @@
 //! yardstick.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use super::cost::Cost;
@@ -70,12 +71,13 @@ impl QuietDays {
         &self,
         outcome: &mut Outcome,
         faults: &[(&FaultSpec, Time)],
+        stop: &AtomicBool,
     ) -> Result<Option<Cost>, InternalError> {
         let can_be_ordinary = |reason: &Reason| laws::find(&reason.law).is_some() && !self.own.contains(&*reason.law);
         if outcome.verdict != Verdict::Refuted || faults.is_empty() || !outcome.reasons.iter().any(can_be_ordinary) {
             return Ok(None);
         }
-        let cost = self.cost(faults)?;
+        let cost = self.cost(faults, stop)?;
         let exposed = (outcome.requests.exposed_s * 1e9).round() as u64;
         let allowed = self.objective.max_exposed.unwrap_or_default().as_nanos();
         let is_ordinary = |reason: &Reason| match reason.law.as_str() {
@@ -116,7 +118,7 @@ impl QuietDays {
     }
 
     /// What these faults cost on an ordinary day, in the same distance from each other.
-    pub(super) fn cost(&self, faults: &[(&FaultSpec, Time)]) -> Result<Cost, InternalError> {
+    fn cost(&self, faults: &[(&FaultSpec, Time)], stop: &AtomicBool) -> Result<Cost, InternalError> {
         let spec = &self.at_rest[0].plan.spec;
         let alike: Vec<Vec<Target>> =
             faults.iter().map(|(fault, _)| Aimed::alike(fault.kind, fault.target, spec)).collect();
@@ -139,7 +141,7 @@ impl QuietDays {
             // One luck for a whole round: what stands where is the luck's doing, and each place is to be hit.
             let round = day / alike.iter().map(Vec::len).max().unwrap_or(1);
             let hit = faults.iter().enumerate().map(at_target).collect();
-            watch(rest, (round, day as u64), hit, &mut cost)?;
+            watch(rest, (round, day as u64), hit, &mut cost, stop)?;
         }
         if let Some(name) = name {
             self.known.lock().unwrap_or_else(PoisonError::into_inner).insert(name, cost.clone());
@@ -154,6 +156,7 @@ fn watch(
     (round, day): (usize, u64),
     faults: Vec<(FaultSpec, Time)>,
     cost: &mut Cost,
+    stop: &AtomicBool,
 ) -> Result<(), InternalError> {
     let first = faults.iter().map(|(_, at)| *at).min().unwrap_or_default();
     let begin = Time::ZERO + CALM + LATER * day;
@@ -170,7 +173,9 @@ fn watch(
         dawn => dawn.as_ref().map_err(Clone::clone)?.lasting_as(&rest),
     };
     faults.into_iter().for_each(|(fault, at)| run.add_fault(fault, Some(at)));
-    run.reach(&rest, |_| false)?;
+    if run.reach(&rest, |_| stop.load(Ordering::Relaxed))? == Some(true) {
+        return Err(InternalError::Stopped { at: run.now() });
+    }
     cost.lasts |= run.is_exposed();
     let outcome = run.briefly().complete(&rest, Watch::default())?.outcome;
     let exposed = (outcome.requests.exposed_s * 1e9).round() as u64;
@@ -221,4 +226,20 @@ fn own_bounds(plan: &Scenario, faults: u32) -> BTreeSet<&'static str> {
     let own = tables.zip(number).and_then(|(tables, number)| table(tables.get(&number.to_string())));
     let given = |(key, _): &&(&str, &'static str)| own.as_ref().is_some_and(|own| own.get(key).is_some());
     BOUNDS.iter().filter(given).map(|(_, law)| *law).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::{self, shipped};
+
+    #[test]
+    fn days_that_are_stopped_end_at_once_and_leave_no_cost_behind() {
+        let crash = ["fault=[{ kind = 'pod-crash', target = 'web-0', at = '10s' }]".to_owned()];
+        let plan = scenario::parse("book.toml", shipped::find("book-ch18").unwrap().text, &crash, None).unwrap();
+        let days = QuietDays::new(&plan, 1);
+        let cost = |stop| days.cost(&[(&plan.faults[0], Time::ZERO)], &AtomicBool::new(stop));
+        assert!(matches!(cost(true), Err(InternalError::Stopped { at }) if at == Time::ZERO));
+        assert!(cost(false).unwrap().exposed > 0);
+    }
 }

@@ -136,7 +136,7 @@ fn one(asked: &Question<'_>, seed: u64, stop: &AtomicBool) -> Ran {
             let finished = run.briefly().complete(plan, watch)?;
             let faults: Vec<(&FaultSpec, Time)> = faults.iter().map(|(fault, at)| (fault, *at)).collect();
             match asked.days {
-                Some(days) => Seen::beyond(finished.outcome, &faults, days, &plan.spec),
+                Some(days) => Seen::beyond(finished.outcome, &faults, days, &plan.spec, stop),
                 None => Ok(Seen::of(&finished.outcome, &[], &plan.spec)),
             }
         },

@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 
 use super::alike::{Manner, Reach};
 use super::ask::Ask;
-use super::batch::{Crew, Failed, Work, in_time};
+use super::batch::{Crew, Failed, Work, caught, in_time};
 use super::checks::{self, Finding};
 use super::counterexample::{self, Counterexample};
 use super::forks::Ground;
@@ -107,7 +107,15 @@ pub fn prove_within(plan: &Scenario, ask: &Ask, manner: Manner, work: &mut Work<
             Some(counterexample::shrunk((plan, held), days, witness, (small, stop, search.crew.over()))?)
         }
     };
-    Ok(search.report(checks, counterexample))
+    let (stop, over) = (search.crew.stop(), search.crew.over());
+    let mut proof = search.report(checks, counterexample);
+    if proof.verdict == Verdict::Holds && !plan.faults.is_empty() {
+        proof.next = match never_struck(plan, stop) {
+            Err(Failed::Stopped) if over() => Vec::new(),
+            next => next?,
+        };
+    }
+    Ok(proof)
 }
 
 /// What belongs to so many faults; nothing to a plan without one.
@@ -233,7 +241,6 @@ impl Search<'_, '_, '_> {
             says: says(&held_to(plan, ask, faults, &self.terms), faults > 0 && !gives_exposure(plan, faults)),
         });
         let weighed = self.weighed();
-        let next = if verdict == Verdict::Holds { never_struck(plan, self.crew.stop()) } else { Vec::new() };
         let mut digest = blake3::Hasher::new();
         self.stages.iter().for_each(|stage| {
             digest.update(stage.tally.digest.as_bytes());
@@ -247,7 +254,7 @@ impl Search<'_, '_, '_> {
             verdict,
             finding: finding(verdict, ask, &self.stages, counterexample.as_ref()),
             quiet_day: QuietDay::all(&self.stages),
-            next,
+            next: Vec::new(),
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             scope: Scope {
                 faults: ask.faults,
@@ -304,16 +311,15 @@ impl Search<'_, '_, '_> {
 }
 
 /// What to do about faults of the plan's own that strike nobody: that it holds says nothing of those.
-fn never_struck(plan: &Scenario, stop: &AtomicBool) -> Vec<String> {
+fn never_struck(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
     let run = || sim::run(plan, ENUMERATED_SEED, Watch { stop: Some(stop), ..Watch::default() });
-    let Some(Ok(finished)) = (!plan.faults.is_empty()).then(run) else { return Vec::new() };
     let told = |fault: &String| {
         format!(
             "With seed {ENUMERATED_SEED} this fault of the scenario never struck: {fault}. Give it a moment that this plan \
              has, a time or a phase of the timeline."
         )
     };
-    finished.outcome.never_struck.iter().map(told).collect()
+    Ok(caught(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect())
 }
 
 /// Kinds that were asked for and that nothing in this cluster can be hit by.

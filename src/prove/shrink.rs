@@ -15,7 +15,7 @@ use crate::config::{Table, Value, ValueKind};
 use crate::fault::CATALOG;
 use crate::observe::laws;
 use crate::scenario::{self, Own, Refused, Scenario};
-use crate::sim::outcome::Verdict;
+use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::{self, Finished, Outcome, Watch};
 
 /// Runs that shrinking may take.
@@ -153,14 +153,18 @@ impl<'s> Shrink<'s> {
     pub(super) fn as_found(&mut self, found: &Finished) -> Option<Vec<String>> {
         (self.tries, self.events) = (1, found.outcome.events);
         (self.mechanism, self.ends) = (mechanism(&found.outcome), ends(&self.chain(found)));
-        let reason = found.outcome.reasons.iter().find(|reason| reason.law == self.law);
-        reason.filter(|_| self.breaks(&found.outcome)).map(|reason| explain::reason(found, reason))
+        self.breach(&found.outcome).map(|reason| explain::reason(found, reason))
     }
 
     /// The chain of causes that led to the breach.
     fn chain(&self, finished: &Finished) -> Vec<String> {
-        let reason = finished.outcome.reasons.iter().find(|reason| reason.law == self.law);
-        reason.map(|reason| explain::lines(&explain::beginning(finished, reason))).unwrap_or_default()
+        let told = |reason| explain::lines(&explain::beginning(finished, reason));
+        self.breach(&finished.outcome).map(told).unwrap_or_default()
+    }
+
+    /// How an outcome breaks the law, if it does.
+    fn breach<'o>(&self, outcome: &'o Outcome) -> Option<&'o Reason> {
+        outcome.reasons.iter().find(|reason| outcome.verdict == Verdict::Refuted && reason.law == self.law)
     }
 
     /// Whether that chain begins and ends as the one that was found.
@@ -188,7 +192,7 @@ impl<'s> Shrink<'s> {
         let [fault] = &plan.faults[self.own.min(plan.faults.len())..] else { return Ok(true) };
         let mut outcome = outcome.clone();
         let days = days.of_smaller(&plan);
-        caught(self.seed, Vec::new, || days.judge(&mut outcome, &[(fault, Time::ZERO)]))?;
+        caught(self.seed, Vec::new, || days.judge(&mut outcome, &[(fault, Time::ZERO)], self.stop))?;
         Ok(self.breaks(&outcome))
     }
 
@@ -219,7 +223,7 @@ impl<'s> Shrink<'s> {
     }
 
     fn breaks(&self, outcome: &Outcome) -> bool {
-        outcome.verdict == Verdict::Refuted && outcome.reasons.iter().any(|reason| reason.law == self.law)
+        self.breach(outcome).is_some()
     }
 
     /// The outcome, if this run breaks the law, and by the same mechanism.

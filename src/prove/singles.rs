@@ -157,6 +157,6 @@ pub(super) fn seen(
         Some(ended) => ended,
         None => (branch().briefly().complete(plan, watch)?, false),
     };
-    let seen = Seen::beyond(finished.outcome, faults, days, &plan.spec)?;
+    let seen = Seen::beyond(finished.outcome, faults, days, &plan.spec, stop)?;
     Ok(if followed { seen.until_over() } else { seen })
 }

@@ -1,6 +1,7 @@
 //! What runs found together: integers, added up in the order of the runs.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 
 use serde::{Deserialize, Serialize};
 
@@ -155,8 +156,9 @@ impl Seen {
         faults: &[(&FaultSpec, Time)],
         days: &QuietDays,
         spec: &Spec,
+        stop: &AtomicBool,
     ) -> Result<Seen, InternalError> {
-        let cost = days.judge(&mut outcome, faults)?;
+        let cost = days.judge(&mut outcome, faults, stop)?;
         let specs: Vec<&FaultSpec> = faults.iter().map(|(fault, _)| *fault).collect();
         let mut seen = Seen::of(&outcome, &specs, spec);
         seen.ordinary =

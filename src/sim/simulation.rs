@@ -29,8 +29,8 @@ use crate::world::spec::{AppSpec, BudgetSpec, MachineSpec, NodeGroupSpec, Spec};
 /// More events than this at one moment mean that two parts of the model set each other off without end.
 const EVENTS_AT_ONCE_MAX: u64 = 1_000_000;
 
-/// Events between two looks at what is outside of the run: some milliseconds.
-const LOOK_UP: u64 = 16_384;
+/// Events between two looks at what is outside of the run. They are few, since one takes long where many clients follow it.
+const LOOK_UP: u64 = 256;
 
 /// The longest wait of any recurring process: the kubelet's restart back-off (`MaxContainerBackOff`), twice over.
 const CYCLE_MAX: Span = Span::mins(10);
