@@ -10,7 +10,8 @@ use crate::world::messages::fact::Fact;
 use crate::world::store::{ApiError, Component};
 use crate::world::tables::watch::ClientKind;
 
-/// An absence is told if it fills more than one of so many parts of the exposure.
+/// An absence is told if it fills more than one of so many parts of the exposure. Our choice: a change of leaders
+/// (17 s) counts in the 100 s for which a lost node then goes unnoticed, a connection that is made anew does not.
 const LEAST_PART: u64 = 10;
 
 /// From the fact at one place of the history to that at another, or to the end of the run.

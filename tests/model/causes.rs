@@ -89,5 +89,5 @@ fn an_exposure_of_which_all_have_heard_names_nobody() {
 #[test]
 fn kubelets_that_are_cut_off_lead_back_to_their_servers_etcd() {
     let told = exposure_told("kcp-surge", "kind = 'orchestrator-crash', at = 'master-3:draining'");
-    assert!(told.split("is cut off").next().is_some_and(|before| before.contains("etcd on master-3")), "{told}");
+    assert!(told.split_once("is cut off").is_some_and(|(before, _)| before.contains("etcd on master-3")), "{told}");
 }
