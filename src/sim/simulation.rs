@@ -29,8 +29,8 @@ use crate::world::spec::{AppSpec, BudgetSpec, MachineSpec, NodeGroupSpec, Spec};
 /// More events than this at one moment mean that two parts of the model set each other off without end.
 const EVENTS_AT_ONCE_MAX: u64 = 1_000_000;
 
-/// Events between two looks at what is outside of the run. They are few, since one takes long where many clients follow it.
-const LOOK_UP: u64 = 256;
+/// Events between two reports of progress: some milliseconds, as a rule.
+const LOOK_UP: u64 = 16_384;
 
 /// The longest wait of any recurring process: the kubelet's restart back-off (`MaxContainerBackOff`), twice over.
 const CYCLE_MAX: Span = Span::mins(10);
@@ -161,7 +161,7 @@ impl Named for NamedWorld<'_> {
 /// # Errors
 /// When the cluster could not be healthy, the simulator broke an invariant of its own, or the run was to stop.
 pub fn run(scenario: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, InternalError> {
-    // Most runs are over before they look up: of many, none would stop.
+    // Placing the pods of a large cluster takes long, and looks at nothing.
     if watch.is_stopped() {
         return Err(InternalError::Stopped { at: Time::ZERO });
     }
@@ -254,7 +254,7 @@ impl Simulation {
                 return Ok((ending, Limit::Events));
             }
             self.step_next()?;
-            if self.events.is_multiple_of(LOOK_UP) {
+            if watch.is_stopped() || self.events.is_multiple_of(LOOK_UP) {
                 self.look_up(watch)?;
             }
         }
