@@ -14,6 +14,7 @@ use rollproof::report::text::Style;
 use rollproof::report::{json, prove_text, quiet_plot};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::MODEL_VERSION;
+use rollproof::world::cluster::begin::NeverHealthy;
 use serde_json::json;
 
 use super::advise;
@@ -217,7 +218,7 @@ fn search(
 pub(crate) fn failure(failed: Failed) -> Failure {
     match failed {
         Failed::Broken { why, never_healthy: true, .. } => {
-            Failure::Input(format!("error: {}\n  help: {}", escaped(&why), super::run::room_for(&why)))
+            Failure::Input(format!("error: {}\n  help: {}", escaped(&why), NeverHealthy::fix_for(&why)))
         }
         Failed::Broken { why, seed, faults, .. } => {
             let fault = |keys: &Vec<(String, String)>| {

@@ -6,6 +6,7 @@ use rollproof::report::text::{Read, Style};
 use rollproof::report::{json, text, timeline};
 use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
+use rollproof::world::cluster::begin::NeverHealthy;
 use rollproof::{scenario, sim};
 
 use super::advise;
@@ -76,7 +77,7 @@ pub(crate) fn failure(error: &sim::InternalError, seed: u64) -> Failure {
     match error {
         sim::InternalError::NeverHealthy(_) => {
             let why = error.to_string();
-            Failure::Input(format!("error: {}\n  help: {}", text_of(&why), room_for(&why)))
+            Failure::Input(format!("error: {}\n  help: {}", text_of(&why), NeverHealthy::fix_for(&why)))
         }
         sim::InternalError::Stopped { at } => {
             let at = clock(at.secs_f64());
@@ -84,18 +85,6 @@ pub(crate) fn failure(error: &sim::InternalError, seed: u64) -> Failure {
         }
         sim::InternalError::Broken { .. } => Failure::Internal { message: error.to_string(), seed: Some(seed) },
     }
-}
-
-/// What helps where pods find no node.
-pub(crate) fn room_for(why: &str) -> &'static str {
-    if why.contains("the spread") {
-        return "a master that runs no apps counts as a host, too, and holds others at `max_skew` pods: raise it, or set \
-                `node_taints_policy = \"Honor\"`, as in the pods' topologySpreadConstraints";
-    }
-    if why.contains("one volume") {
-        return "run one pod, or a StatefulSet, whose pods have a volume each";
-    }
-    "give the nodes more room, or the pods less to ask for"
 }
 
 /// Writes the files of the run; `result.json` last, so that it is there only if all the others are.

@@ -1,7 +1,7 @@
 //! The stages of a proof as people read them who wait for it, and whether the plan is refuted already.
 
 use rollproof::prove::tally::{Tally, Witness};
-use rollproof::prove::{Ask, Journal};
+use rollproof::prove::{Ask, Journal, progress};
 use rollproof::report::safe::escaped;
 use rollproof::statistics::sequential::{Count, RateTest};
 
@@ -32,14 +32,8 @@ impl Stages {
     }
 
     /// A stage's name with what is counted, how much of it is done, and of how much.
-    pub(crate) fn say<'w>(&self, what: &'w str, done: u64, of: u64) -> (&'w str, u64, u64) {
-        let name = match what {
-            "one fault" => "single faults",
-            "two faults" => "pairs of faults",
-            "seeds with 0 faults" => "seeds without a fault",
-            other => other,
-        };
-        match (what.starts_with("seeds with"), self.enough) {
+    pub(crate) fn say<'w>(&self, name: &'w str, done: u64, of: u64) -> (&'w str, u64, u64) {
+        match (progress::is_sampling(name), self.enough) {
             (false, _) => (name, done, of),
             (true, 0) => (name, done, 0),
             // The last batch has some more, which nobody counts.

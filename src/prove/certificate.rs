@@ -261,7 +261,7 @@ impl Certificate {
         loop {
             match (own.next(), made.next()) {
                 (None, None) => return None,
-                (Some(own), Some(made)) if own == made => {}
+                (Some((name, own)), Some((made_name, made))) if name == made_name && own.has_same_results(made) => {}
                 (Some((own, _)), _) => return Some(format!("the search makes no batch {own} in this place")),
                 (None, Some((made, _))) => return Some(format!("it lacks the batch {made}")),
             }
@@ -308,7 +308,7 @@ impl Journal for Verifier<'_> {
     fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String> {
         self.again += 1;
         self.runs += tally.runs;
-        let same = self.place(batch).is_some_and(|place| self.certificate.batches[place].1 == *tally);
+        let same = self.place(batch).is_some_and(|place| self.certificate.batches[place].1.has_same_results(tally));
         if !same {
             self.differing.push(batch.to_owned());
         }

@@ -26,6 +26,7 @@ pub mod objective;
 pub mod outage;
 pub mod pairs;
 pub mod placement;
+pub mod progress;
 mod quiet_day;
 pub mod ranking;
 pub mod rare;

@@ -10,6 +10,7 @@ use std::sync::atomic::AtomicBool;
 use super::alike::{Classes, Lot, Moment, Reach};
 use super::batch::{Crew, Failed, Ran, added, caught, in_time};
 use super::placement::Aimed;
+use super::progress;
 use super::quiet_day::QuietDays;
 use super::singles::seen;
 use super::tally::{Sum, Tally};
@@ -90,7 +91,7 @@ pub(super) fn pairs(
             }
             let batch: Vec<First> = waiting.1.drain(..BATCH.min(waiting.1.len())).collect();
             firsts += batch.len() as u64;
-            crew.tell("two faults", sum.so_far().runs, 0);
+            crew.tell(progress::FAULT_PAIRS, sum.so_far().runs, 0);
             let copies = &waiting.0;
             let stop = crew.stop();
             let tally = crew.batch((&format!("pairs/{number}"), 0), |crew| {

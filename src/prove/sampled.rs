@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::batch::{Crew, Failed, Ran, caught, in_time};
 use super::placement::Aimed;
+use super::progress;
 use super::quiet_day::QuietDays;
 use super::tally::{Seen, Sum, Tally};
 use crate::base::{Name, Time};
@@ -63,7 +64,7 @@ impl Sampling {
     /// Goes on until the question is answered, or so many seeds have been run.
     pub(super) fn go_on(&mut self, asked: &Question<'_>, until: u64, crew: &mut Crew<'_, '_>) -> Result<(), Failed> {
         let faults = asked.faults;
-        let what = format!("seeds with {faults} fault{}", if faults == 1 { "" } else { "s" });
+        let what = progress::sampling(faults);
         let most = *asked.seeds.end();
         while self.is_open(asked) && self.last < until && !crew.is_over() {
             crew.tell(&what, self.count.runs, most);

@@ -18,6 +18,9 @@ use crate::scenario::{self, Own, Refused, Scenario};
 use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::{self, Finished, Outcome, Watch};
 
+/// Separates the new value from the old one in the description of a shrinking step.
+const INSTEAD_OF: &str = " instead of ";
+
 /// Runs that shrinking may take.
 const TRIES: u64 = 600;
 /// Events that they may have together: some seconds' work, however large the cluster.
@@ -268,9 +271,9 @@ impl<'s> Shrink<'s> {
     fn join_last(&mut self, key: &str) {
         let Some((last, before)) = self.done.split_last() else { return };
         let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };
-        let first = before[place].split(" instead of ").last().unwrap_or_default();
-        let size = last.split(" instead of ").next().unwrap_or_default();
-        self.done[place] = format!("{size} instead of {first}");
+        let first = before[place].split(INSTEAD_OF).last().unwrap_or_default();
+        let size = last.split(INSTEAD_OF).next().unwrap_or_default();
+        self.done[place] = format!("{size}{INSTEAD_OF}{first}");
         self.done.pop();
         self.joined += 1;
     }
@@ -414,7 +417,7 @@ impl<'s> Shrink<'s> {
                 value.kind = ValueKind::Integer(size);
             }
             let key = format!("{} = ", edit::written(path));
-            if self.take(table, format!("{key}{size} instead of {now}"))? {
+            if self.take(table, format!("{key}{size}{INSTEAD_OF}{now}"))? {
                 self.join_last(&key);
                 break;
             }

@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::alike::{Manner, Reach};
 use super::batch::{Crew, Failed, Ran, added, caught, in_time};
 use super::forks::{Branch, Fork, Forks, Ground};
+use super::progress;
 use super::quiet_day::QuietDays;
 use super::shortcuts::{SAMPLE_FOLLOWED, SAMPLE_WHOLE, STANDING};
 use super::tally::{Seen, Sum, Tally};
@@ -78,7 +79,7 @@ fn enumerate(
     let has_any = |round: &&Round| ground.aimed.iter().any(|aimed| round.has(aimed.kind));
     for round in Round::of(manner.fail_fast).iter().filter(has_any) {
         let (mut forks, left_out) = (Forks::new(ground, manner.reach, *round)?, alike.left_out);
-        crew.tell("one fault", placed, ground.placements());
+        crew.tell(progress::SINGLE_FAULTS, placed, ground.placements());
         while let Some(batch) = forks.next_batch(BATCH.min(FIRST_BATCH << number.min(16)), crew.stop())? {
             let standing: Vec<Branch<'_>> = batch.iter().flat_map(Fork::standing).collect();
             sum.add_tally(&run_batch((STANDING, number), ground, ground.calm.as_ref(), &standing, crew)?);
@@ -96,7 +97,7 @@ fn enumerate(
                 return Ok(false);
             }
             number += 1;
-            crew.tell("one fault", placed + forks.placed, ground.placements());
+            crew.tell(progress::SINGLE_FAULTS, placed + forks.placed, ground.placements());
         }
         (alike.left_out, placed) = (left_out + forks.left_out, placed + forks.placed);
     }

@@ -75,7 +75,7 @@ pub struct Witness {
     pub law: String,
     /// When, nanoseconds: a whole number, so that it comes back from a file as it was.
     pub at_ns: u64,
-    /// In a sentence.
+    /// The violation, for people. Verification ignores this text.
     pub message: String,
     /// The run's digest.
     pub digest: String,
@@ -97,6 +97,15 @@ impl Witness {
 }
 
 impl Tally {
+    /// Whether two tallies agree in everything but the wording of their witness, which may change between releases.
+    pub(super) fn has_same_results(&self, other: &Tally) -> bool {
+        let without_message = |tally: &Tally| {
+            let first = tally.first.clone().map(|witness| Witness { message: String::new(), ..witness });
+            Tally { first, ..tally.clone() }
+        };
+        without_message(self) == without_message(other)
+    }
+
     fn show(&mut self, witness: &Witness) {
         if self.first.as_ref().is_none_or(|shown| witness.place() < shown.place()) {
             self.first = Some(witness.clone());

@@ -65,10 +65,9 @@ fn quorum(etcd: &EtcdFigures) -> String {
 
 /// What helps a plan that did not come to its end.
 fn stuck(outcome: &Outcome, hints: &mut Vec<String>) {
-    let blocker = outcome.upgrade.blocker.as_deref().unwrap_or_default();
     match outcome.upgrade.result {
         UpgradeResult::Completed => {}
-        UpgradeResult::Failed | UpgradeResult::Stalled if blocker.contains("budget") => hints.push(
+        UpgradeResult::Failed | UpgradeResult::Stalled if outcome.upgrade.is_blocked_by_pdb() => hints.push(
             "The budget never allows an eviction: give the app one replica more, or let pdb.max_unavailable be 1."
                 .to_owned(),
         ),

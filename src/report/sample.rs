@@ -66,6 +66,7 @@ pub(super) fn holds() -> Outcome {
             blocker: None,
             steps: book_steps(),
             remarks: Vec::new(),
+            blocked_by_pdb: false,
         },
         requests: Requests {
             sent,
@@ -135,6 +136,7 @@ pub(super) fn stalled() -> Outcome {
     let mut outcome = holds();
     outcome.verdict = Verdict::Refuted;
     outcome.upgrade.result = UpgradeResult::Stalled;
+    outcome.upgrade.blocked_by_pdb = true;
     outcome.upgrade.blocker = Some("the budget of db allows no eviction of db-0 (1 of 1 healthy, 1 needed)".to_owned());
     let text = "error when evicting pod \"db-0\" (will retry after 5s)".to_owned();
     outcome.upgrade.remarks =

@@ -152,6 +152,13 @@ impl Drivers {
         with_causes(format!("{}{more}", reasons.join("; ")), world)
     }
 
+    /// Whether the upgrade tool was last waiting for a PodDisruptionBudget to allow an eviction.
+    pub(super) fn waits_for_pdb(&self) -> bool {
+        let alive = self.drivers.first().filter(|driver| !driver.dead);
+        let mut reasons = alive.into_iter().flat_map(|driver| &driver.blocked).flat_map(NotYet::each);
+        reasons.any(|reason| matches!(reason, NotYet::BudgetSpent { .. }))
+    }
+
     pub(super) fn alarm(&mut self, actor: ActorId, alarm: u32, world: &mut World) {
         let driver = &mut self.drivers[actor.index()];
         if driver.alarm == alarm {
@@ -318,7 +325,7 @@ pub(super) fn with_causes(why: String, world: &World) -> String {
         format!("; {group} gets no machine in zone {}: {}", refused[at].zone.0 + 1, refused[at].why.name())
     };
     let more: String = (0..refused.len()).filter(first_of_its_group).filter(news).map(told).take(NAMED_MAX).collect();
-    let waiting = if why.contains(" is Pending") { None } else { first_pending(world.spec().apps.ids(), world) };
+    let waiting = first_pending(world.spec().apps.ids(), world).filter(|pending| !why.contains(pending));
     let hooks = world.api().refusing().map(|refusing| webhook(refusing, world));
     let hooks: String = hooks.filter(|hook| !why.contains(hook)).map(|hook| format!("; {hook}")).collect();
     why + &waiting.map_or(String::new(), |waiting| format!("; {waiting}")) + &more + &hooks

@@ -296,6 +296,7 @@ fn upgrade(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Upgrade {
         blocker,
         steps: Vec::new(),
         remarks: remarks.collect(),
+        blocked_by_pdb: result != UpgradeResult::Completed && run.drivers.waits_for_pdb(),
     }
 }
 

@@ -131,6 +131,15 @@ pub struct Upgrade {
     pub steps: Vec<Step>,
     /// What the tool would have printed beside: retries, errors it went on after.
     pub remarks: Vec<Remark>,
+    #[serde(skip)]
+    pub(crate) blocked_by_pdb: bool,
+}
+
+impl Upgrade {
+    /// Whether the upgrade did not complete, and was last waiting for a PodDisruptionBudget to allow an eviction.
+    pub fn is_blocked_by_pdb(&self) -> bool {
+        self.blocked_by_pdb
+    }
 }
 
 /// A line of the tool's own output.

@@ -193,7 +193,7 @@ pub(super) fn offers(plan: &Scenario, apps: &[AppId], keep: &[String]) -> Vec<Ch
     };
     let of_strategy = OF_STRATEGIES.iter().filter_map(|(key, value, about)| {
         let setting = plan.strategy.entry.entry.settings.iter().find(|setting| setting.key == *key)?;
-        let is_free = !setting.about.contains("fixed in") && plan.strategy.plan.is_none();
+        let is_free = plan.strategy.plan.is_none();
         // What allows none to be away is stricter already.
         let is_strict = matches!(setting.kind, Kind::IntOrPercent) && setting.default == "0";
         let (table, cost, weaker) = ("strategy".to_owned(), "the upgrade takes longer", &[][..]);

@@ -17,7 +17,7 @@ use crate::world::components::kubelet::{KubeletNotice, Kubelets};
 use crate::world::components::probe::Probes;
 use crate::world::components::proxy::Proxies;
 use crate::world::components::routers::Routers;
-use crate::world::components::scheduler::Schedulers;
+use crate::world::components::scheduler::{Filter, Schedulers};
 use crate::world::components::static_pods::StaticPods;
 use crate::world::ids::{AppId, ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::effects::{Ctx, Effects};
@@ -47,6 +47,23 @@ pub struct NeverHealthy {
     pub replicas: u32,
     /// What the scheduler says of the next.
     pub why: String,
+}
+
+/// The reason of a [`NeverHealthy`] whose pods need the same volume on different nodes.
+const SHARED_VOLUME: &str = "the pods share one ReadWriteOnce volume, which is attached to another node";
+
+impl NeverHealthy {
+    /// Suggests a fix for a message that contains this error. Takes text because a failed proof keeps only the message.
+    pub fn fix_for(message: &str) -> &'static str {
+        if message.contains(Filter::Spread.rejected_nodes()) {
+            "tainted control-plane nodes count as topology domains too: raise `max_skew`, or set \
+             `node_taints_policy = \"Honor\"` (nodeTaintsPolicy in topologySpreadConstraints)"
+        } else if message.contains(SHARED_VOLUME) {
+            "run one replica, or use a StatefulSet so that each pod has its own volume"
+        } else {
+            "add node capacity, or lower the pods' resource requests"
+        }
+    }
 }
 
 impl World {
@@ -269,7 +286,7 @@ impl World {
                 let volume = self.store.volume_of(pod);
                 let holder = volume.and_then(|volume| self.store.volume(volume).attached);
                 if holder.is_some_and(|other| other != node) {
-                    return Err(never("their one volume is attached to the node of another".to_owned()));
+                    return Err(never(SHARED_VOLUME.to_owned()));
                 }
                 self.set(Change::Bind { pod, node });
                 self.set(Change::PodStatus { pod, phase: Phase::Running, ready: true });

@@ -167,7 +167,7 @@ fn a_cordoned_zone_still_holds_the_spread_down() {
     assert!(play.place(WEB).is_ok() && play.place(WEB).is_ok());
     let why = play.place(WEB).expect_err("the skew would be 2");
     assert_eq!((why.by(Filter::Spread), why.by(Filter::Cordoned)), (2, 1));
-    assert_eq!(why.to_string(), "0/3 nodes: 1 cordoned, 2 break the spread");
+    assert_eq!(why.to_string(), "0/3 nodes are available: 1 cordoned, 2 not matching topology spread constraints");
 }
 
 #[test]

@@ -34,21 +34,39 @@ pub enum Filter {
 }
 
 impl Filter {
-    /// All of them, in order, each with its words for one node and for several.
-    const ALL: [(Filter, &'static str, &'static str); 12] = [
-        (Filter::Cordoned, "cordoned", "cordoned"),
-        (Filter::Tainted, "tainted", "tainted"),
-        (Filter::Pool, "of another pool", "of other pools"),
-        (Filter::VolumeZone, "in another zone than its volume", "in other zones than its volume"),
-        (Filter::VolumeNode, "without its volume", "without its volume"),
-        (Filter::Cpu, "lacks cpu", "lack cpu"),
-        (Filter::Memory, "lacks memory", "lack memory"),
-        (Filter::Pods, "has no room for a pod", "have no room for a pod"),
-        (Filter::Ports, "has the host's port taken", "have the host's port taken"),
-        (Filter::Spread, "breaks the spread", "break the spread"),
-        (Filter::AntiAffinity, "has a pod of the app", "have a pod of the app"),
-        (Filter::Affinity, "has no pod of the app", "have no pod of the app"),
+    /// Every filter, in the scheduler's order.
+    const ALL: [Filter; 12] = [
+        Filter::Cordoned,
+        Filter::Tainted,
+        Filter::Pool,
+        Filter::VolumeZone,
+        Filter::VolumeNode,
+        Filter::Cpu,
+        Filter::Memory,
+        Filter::Pods,
+        Filter::Ports,
+        Filter::Spread,
+        Filter::AntiAffinity,
+        Filter::Affinity,
     ];
+
+    /// Describes the nodes that this filter rejects. Follows a count in a message.
+    pub(crate) const fn rejected_nodes(self) -> &'static str {
+        match self {
+            Filter::Cordoned => "cordoned",
+            Filter::Tainted => "with an untolerated taint",
+            Filter::Pool => "not matching the pod's node selector",
+            Filter::VolumeZone => "outside the zone of the pod's volume",
+            Filter::VolumeNode => "without the pod's local volume",
+            Filter::Cpu => "with insufficient cpu",
+            Filter::Memory => "with insufficient memory",
+            Filter::Pods => "with too many pods",
+            Filter::Ports => "with the pod's host port in use",
+            Filter::Spread => "not matching topology spread constraints",
+            Filter::AntiAffinity => "not matching pod anti-affinity rules",
+            Filter::Affinity => "not matching pod affinity rules",
+        }
+    }
 }
 
 /// No node can take the pod: how many nodes there are, and how many each filter ruled out (the first that did).
@@ -80,20 +98,17 @@ fn zone_name(zone: ZoneId) -> String {
 }
 
 impl fmt::Display for Unschedulable {
-    /// As `0/3 nodes: 2 cordoned, 1 lacks cpu`.
+    /// For example `0/3 nodes are available: 2 cordoned, 1 with insufficient cpu`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(zone) = self.volume {
-            write!(f, "no {zone} node, ", zone = zone_name(zone))?;
+        write!(f, "0/{} nodes are available", self.nodes)?;
+        let mut separator = ": ";
+        for filter in Filter::ALL.into_iter().filter(|filter| self.by(*filter) > 0) {
+            write!(f, "{separator}{} {}", self.by(filter), filter.rejected_nodes())?;
+            separator = ", ";
         }
-        write!(f, "0/{} nodes", self.nodes)?;
-        let mut mark = ": ";
-        for (filter, one, several) in Filter::ALL {
-            let n = self.by(filter);
-            if n > 0 {
-                write!(f, "{mark}{n} {}", if n == 1 { one } else { several })?;
-                mark = ", ";
-            }
+        match self.volume {
+            Some(zone) => write!(f, " (the volume is in {})", zone_name(zone)),
+            None => Ok(()),
         }
-        Ok(())
     }
 }

@@ -1,0 +1,24 @@
+//! Names of a proof's stages, as passed to [`Work::progress`](super::Work::progress).
+
+/// The stage that injects one fault at each injection point.
+pub(super) const SINGLE_FAULTS: &str = "single faults";
+
+/// The stage that injects pairs of faults.
+pub(super) const FAULT_PAIRS: &str = "pairs of faults";
+
+/// The start of the name of every stage that samples seeds.
+const SAMPLING: &str = "seeds";
+
+/// The name of the stage that samples seeds with this many random faults.
+pub(super) fn sampling(faults: u32) -> String {
+    match faults {
+        0 => format!("{SAMPLING} without a fault"),
+        1 => format!("{SAMPLING} with 1 fault"),
+        _ => format!("{SAMPLING} with {faults} faults"),
+    }
+}
+
+/// Whether this stage samples seeds. Such a stage may stop before it reaches the total that it reports.
+pub fn is_sampling(stage: &str) -> bool {
+    stage.starts_with(SAMPLING)
+}
