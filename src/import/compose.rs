@@ -56,9 +56,10 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
         replicas(app);
     }
     if !apps.is_empty() && !apps.iter().any(|app| app.table.rows.iter().any(|row| row.key.starts_with("traffic."))) {
-        let text =
-            "no user reaches an app: no load balancer, Ingress or other app leads to one, so nothing can be lost";
-        let help = "name the files that have them, too, or give an app its `traffic`";
+        let text = "no workload receives traffic from a load balancer, an Ingress or another workload, so the \
+             simulation cannot detect dropped requests";
+        let help =
+            "include your Service and Ingress manifests, or add `traffic` to an `[app.NAME]` table in the scenario";
         messages.push(Message::warning(code::DOUBTFUL, "", text).help(help));
     }
     let workers = cluster.pools.iter().filter_map(|pool| Some(pool.count.as_ref()?.value)).sum::<u32>();
@@ -84,7 +85,7 @@ fn add<'a>(apps: &mut Vec<App<'a>>, more: Vec<App<'a>>) {
         app.name = super::naming::Names::without(&taken).give(&[&kind]);
         app.table = Table::new(format!("[app.{}]", app.name));
         app.table.about = Some(format!(
-            "pods that an operator makes of {} {}/{}",
+            "Pods that an operator creates for {} {}/{}",
             app.object.word, app.object.namespace, app.object.name
         ));
         apps.push(app);
@@ -148,9 +149,13 @@ fn manners(app: &mut App<'_>) {
     let name = image.split('@').next().unwrap_or_default().rsplit('/').next().unwrap_or_default();
     let name = name.split(':').next().unwrap_or_default();
     if app.table.has("router") || GRACEFUL.contains(&name) {
-        app.table.guessed("on_sigterm", "\"close-idle\"", "this server ends gracefully");
+        app.table.guessed("on_sigterm", "\"close-idle\"", "this server is known to shut down gracefully");
     } else {
-        app.table.guessed("on_sigterm", "\"exit\"", "no file tells: \"drain\" if it finishes its requests");
+        app.table.guessed(
+            "on_sigterm",
+            "\"exit\"",
+            "manifests do not specify SIGTERM handling; set \"drain\" if the process finishes in-flight requests",
+        );
     }
 }
 
@@ -175,7 +180,11 @@ fn whole(cluster: &Cluster, plan: &Plan<'_>, lost: Vec<Lost>) -> Table {
                 table.taken("control_plane.memory", memory.max(1), spot);
             }
         }
-        None => table.guessed("control_plane.replicas", 3, "no master is in the files: a provider runs them"),
+        None => table.guessed(
+            "control_plane.replicas",
+            3,
+            "managed control plane (no control-plane nodes found in the input)",
+        ),
     }
     table.rows.extend(cluster.settings.iter().cloned());
     table.lost = lost;
@@ -187,7 +196,7 @@ fn pool_table(pool: &Pool, scales: bool) -> Table {
     table.row(
         "name",
         quoted(&pool.name),
-        pool.named.map_or_else(|| Origin::guess("no file names its machines"), Origin::Taken),
+        pool.named.map_or_else(|| Origin::guess("no node pool found in the input"), Origin::Taken),
     );
     let rows = [
         ("count", &pool.count),
@@ -206,7 +215,11 @@ fn pool_table(pool: &Pool, scales: bool) -> Table {
         table.taken("max_size", most, spot);
     }
     if pool.is_tainted() {
-        table.row("runs_apps", false, pool.named.map_or_else(|| Origin::guess("it has a taint"), Origin::Taken));
+        table.row(
+            "runs_apps",
+            false,
+            pool.named.map_or_else(|| Origin::guess("the nodes in this pool are tainted"), Origin::Taken),
+        );
     }
     if let Some(spot) = pool.unbalanced {
         table.taken("in_load_balancer", false, spot);
@@ -218,7 +231,7 @@ fn pool_table(pool: &Pool, scales: bool) -> Table {
 /// Machines for clients inside the cluster, which the plan leaves alone.
 fn clients() -> Table {
     let mut table = Table::new("[[node_pool]]");
-    let reason = "clients inside the cluster stand for users";
+    let reason = "extra node pool for simulated in-cluster clients";
     for (key, value) in [
         ("name", "\"clients\""),
         ("count", "2"),

@@ -39,9 +39,12 @@ pub(super) fn doubts(objects: &[Object<'_>], names: &[String]) -> Vec<Message> {
         // A live object is shown in the version that was asked for, which says nothing of its manifest.
         let is_live = object.at.get("metadata.uid").is_some();
         if let Some(gone) = removed_api(&name).filter(|_| !is_live) {
-            let text = format!("{name} is served up to 1.{}: later `kubectl apply` refuses it", gone.minor - 1);
+            let text = format!(
+                "{name} is not served after Kubernetes 1.{}; `kubectl apply` rejects it on later versions",
+                gone.minor - 1
+            );
             let message = Message::warning(code::DOUBTFUL, place(object.at.spot(), names), text);
-            found.push(message.help(format!("write it as {}", gone.instead)));
+            found.push(message.help(format!("migrate the manifest to {}", gone.instead)));
         }
     }
     gaps(objects, &mut found);
@@ -55,7 +58,7 @@ pub(super) fn misspelt(objects: &[Object<'_>], names: &[String]) -> Vec<Message>
     let meant = |word: &str| KINDS.into_iter().find(|kind| *kind != word && kind.eq_ignore_ascii_case(word));
     let message = |object: &Object<'_>| {
         let meant = meant(object.word)?;
-        let text = format!("there is no kind `{}`", object.word);
+        let text = format!("unknown kind `{}`; kinds are case-sensitive", object.word);
         let message = Message::warning(code::DOUBTFUL, place(object.at.spot(), names), text);
         Some(message.help(format!("did you mean `{meant}`?")))
     };
@@ -69,9 +72,10 @@ const fn is_of_the_api(kind: Kind) -> bool {
 fn quoted_numbers(at: At<'_>, names: &[String], found: &mut Vec<Message>) {
     for (key, value) in at.entries() {
         if NUMBERS.contains(&key) && value.is_quoted() && value.whole().is_some() {
-            let text = format!("`{key}` is a number in quotes, which the API server refuses");
+            let text = format!("`{key}` is a number in quotes, which the API server rejects");
             found.push(
-                Message::warning(code::DOUBTFUL, place(value.spot(), names), text).help("write it without quotes"),
+                Message::warning(code::DOUBTFUL, place(value.spot(), names), text)
+                    .help("remove the quotes around the number"),
             );
         }
         quoted_numbers(value, names, found);
@@ -85,13 +89,19 @@ fn gaps(objects: &[Object<'_>], found: &mut Vec<Message>) {
     let has = |kind: Kind| objects.iter().any(|object| object.kind == kind);
     let pods = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod, Kind::Job];
     if !pods.into_iter().any(has) && !objects.iter().any(is_pods) {
-        let text = "no workload is in the files: what comes out speaks of the control plane and the machines only";
-        found.push(Message::warning(code::DOUBTFUL, "", text).help("name the manifests of your apps, too"));
+        let text = "the input contains no workloads, so the scenario covers only the control plane and the nodes";
+        found.push(
+            Message::warning(code::DOUBTFUL, "", text)
+                .help("include the manifests of your Deployments, StatefulSets and DaemonSets"),
+        );
     }
     let live = objects.iter().any(|object| object.kind == Kind::Pod && object.at.get("status.phase").is_some());
     if live && !has(Kind::Budget) {
-        let text = "live pods, and not one PodDisruptionBudget: `kubectl get all` and `kubectl cluster-info dump` leave them out";
-        found
-            .push(Message::warning(code::DOUBTFUL, "", text).help(format!("gather them, too:\n    {}", super::GATHER)));
+        let text = "the input contains live pods but no PodDisruptionBudgets; `kubectl get all` and `kubectl \
+             cluster-info dump` omit them";
+        found.push(
+            Message::warning(code::DOUBTFUL, "", text)
+                .help(format!("include PodDisruptionBudgets in the export:\n    {}", super::GATHER)),
+        );
     }
 }

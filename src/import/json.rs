@@ -74,7 +74,7 @@ impl<'t> Next<'_, 't> {
     fn give<E: Error>(&mut self, to: impl FnOnce(&mut Builder<'t>, usize) -> Result<(), Fault>) -> Result<(), E> {
         to(self.builder, self.at.byte.get()).map_err(|fault| {
             *self.fault = Some(fault);
-            E::custom("more than is read")
+            E::custom("the JSON input exceeds an import limit")
         })
     }
 
@@ -86,7 +86,7 @@ impl<'t> Next<'_, 't> {
     /// Begins a list or a map; whether anybody reads what is in it.
     fn begin<E: Error>(&mut self, is_map: bool) -> Result<bool, E> {
         if self.builder.depth() >= MAX_DEPTH {
-            return Err(E::custom("too deep"));
+            return Err(E::custom("the JSON input is nested too deeply"));
         }
         let line = self.line;
         self.give(|builder, at| builder.begin(is_map, (line, 0), at))?;
@@ -108,7 +108,7 @@ impl<'de> Visitor<'de> for Next<'_, '_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a value of JSON")
+        f.write_str("a JSON value")
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<(), E> {
@@ -133,7 +133,7 @@ impl<'de> Visitor<'de> for Next<'_, '_> {
 
     fn visit_f64<E: Error>(self, _: f64) -> Result<(), E> {
         // Of 1.30, which may be a version, only 1.3 is left: the other parser keeps what is written.
-        Err(E::custom("no whole number"))
+        Err(E::custom("the JSON number is not an integer"))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<(), A::Error> {
@@ -165,8 +165,8 @@ mod tests {
 
     #[test]
     fn it_is_the_tree_that_a_parser_of_yaml_makes() {
-        let text = "{\n \"a\": [1, -2,\n  true, null, \"x\\u0041\\n\"],\n \"metadata\": {\"managedFields\": [{\"a\": {}}],\n \
-                    \"images\": \"x\"},\n \"e\": {}, \"a\": 3}";
+        let text = "{\n \"a\": [1, -2,\n  true, null, \"x\\u0041\\n\"],\n \"metadata\": {\"managedFields\": [{\"a\": \
+                    {}}],\n \"images\": \"x\"},\n \"e\": {}, \"a\": 3}";
         let (mut twice, mut also) = (Vec::new(), Vec::new());
         let value = value(text, 7, &mut twice).expect("it is JSON").expect("it is small");
         assert_eq!(vec![value], documents(text, 7, &mut also).expect("it is YAML, too"));

@@ -188,12 +188,12 @@ impl Kind {
             | Kind::NodePool
             | Kind::Kubeadm
             | Kind::Local => "read",
-            Kind::Job => "read where one is at work",
-            Kind::CronJob => "left out: it runs at times of its own",
-            Kind::Quota => "left out: a surge that it stops is not modelled",
-            Kind::Idle => "without effect on an upgrade",
+            Kind::Job => "read only if it has active pods",
+            Kind::CronJob => "skipped: schedules are not simulated",
+            Kind::Quota => "skipped: quota limits are not simulated",
+            Kind::Idle => "skipped: does not affect an upgrade",
             Kind::Unrendered => "not rendered: its objects are missing",
-            Kind::Other => "unknown: an operator may run pods for it",
+            Kind::Other => "unknown kind: an operator may run pods for it",
         }
     }
 }

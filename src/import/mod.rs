@@ -19,7 +19,7 @@
 //!     spec: {containers: [{name: web, image: nginx}]}
 //! ")?;
 //! let imported = import(&files, &Options::default())?;
-//! assert!(imported.scenario.contains("replicas = 3  # taken web.yaml:6"));
+//! assert!(imported.scenario.contains("replicas = 3  # read web.yaml:6"));
 //! # Ok::<(), rollproof::import::Unusable>(())
 //! ```
 
@@ -113,14 +113,15 @@ fn none_found(said: &[Message], others: bool) -> Message {
         return Message::error(
             code::NO_OBJECT,
             "",
-            "nothing here can be read as it is: render it first, as said above",
+            "the input contains no rendered manifests; render them first with the command shown above",
         );
     }
     let text = match others {
-        true => "nothing in the files says anything of an upgrade: no workload, no node, no definition of a cluster",
-        false => "no object of Kubernetes is in the files",
+        true => "the input contains no workloads, Nodes or cluster definitions, so there is nothing to simulate",
+        false => "the input contains no Kubernetes objects",
     };
-    Message::error(code::NO_OBJECT, "", text).help(format!("gather what matters from a live cluster:\n    {GATHER}"))
+    Message::error(code::NO_OBJECT, "", text)
+        .help(format!("export the relevant objects from a live cluster:\n    {GATHER}"))
 }
 
 /// The command that gathers all that an import reads from a live cluster.

@@ -23,6 +23,10 @@ pub(super) fn one_cluster(objects: &mut Vec<Object<'_>>) -> Option<Message> {
         Kind::ControlPlane => first.kind == Kind::ClusterApi && plane == Some(object.name),
         _ => true,
     });
-    let text = format!("{} clusters are defined here, and a scenario has one: `{}` is taken", all.len(), first.name);
-    Some(Message::warning(code::DOUBTFUL, "", text).help("name the files of one cluster"))
+    let text = format!(
+        "{} clusters are defined in the input, but a scenario describes only one; using `{}`",
+        all.len(),
+        first.name
+    );
+    Some(Message::warning(code::DOUBTFUL, "", text).help("pass the files of only one cluster"))
 }

@@ -11,10 +11,10 @@ const COLUMNS: usize = 110;
 
 /// Says what the words mean.
 const HEAD: &str = "\
-# Written by `rollproof import`. Each value says where it is from:
-#   taken FILE:LINE    it stands in a file
-#   guessed: WHY       no file tells it: set it if you know better
-#   lost: FIELD        a file says it, and a scenario has no key for it
+# Written by `rollproof import`. Comments show the origin of each value:
+#   read FILE:LINE        the value comes from this line of the input
+#   assumed: REASON       the input does not specify the value; check it
+#   not simulated: FIELD  the input sets this field, but rollproof ignores it
 schema = 1
 ";
 
@@ -43,9 +43,9 @@ pub(super) fn page(tables: &[Table], names: &[String]) -> String {
 fn push(text: &mut String, row: &Row, names: &[String]) {
     let line = format!("{} = {}", row.key, row.value);
     let origin = match &row.origin {
-        Origin::Taken(spot) => format!("taken {}", place(*spot, names)),
-        Origin::Guessed(reason) => format!("guessed: {}", escaped(reason)),
-        Origin::Asked(option) => format!("asked: {option}"),
+        Origin::Taken(spot) => format!("read {}", place(*spot, names)),
+        Origin::Guessed(reason) => format!("assumed: {}", escaped(reason)),
+        Origin::Asked(option) => format!("set by {option}"),
     };
     let _ = match line.chars().count() + origin.chars().count() + 4 > COLUMNS {
         true => writeln!(text, "# {origin}\n{line}"),
@@ -55,7 +55,7 @@ fn push(text: &mut String, row: &Row, names: &[String]) {
 
 /// A lost field in words.
 pub(super) fn said(lost: &Lost, names: &[String]) -> String {
-    format!("lost: {} ({}): {}", escaped(&lost.field), place(lost.spot, names), escaped(&lost.reason))
+    format!("not simulated: {} ({}): {}", escaped(&lost.field), place(lost.spot, names), escaped(&lost.reason))
 }
 
 /// `FILE:LINE`.

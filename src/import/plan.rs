@@ -16,16 +16,15 @@ pub(super) struct Plan<'o> {
 
 /// Refuses what cannot be meant.
 pub(super) fn plan<'o>(to: Option<&str>, strategy: Option<&'o str>) -> Result<Plan<'o>, Message> {
-    let target =
-        to.map(|text| match version(text) {
-            Some((found, _)) => Ok(found),
-            None => Err(Message::error(code::OPTION, "--to", format!("`{text}` is no version"))
-                .help("write it as 1.34 or 1.34.2")),
-        });
+    let target = to.map(|text| match version(text) {
+        Some((found, _)) => Ok(found),
+        None => Err(Message::error(code::OPTION, "--to", format!("`{text}` is not a valid Kubernetes version"))
+            .help("use a version such as 1.34 or 1.34.2")),
+    });
     if let Some(Err(unknown)) = strategy.map(catalog::find) {
         let help = match unknown.nearest {
             Some(meant) => format!("did you mean `{meant}`?"),
-            None => "`rollproof list strategies` shows what there is".to_owned(),
+            None => "run `rollproof list strategies` to see the available strategies".to_owned(),
         };
         return Err(Message::error(code::OPTION, "--strategy", unknown.to_string()).help(help));
     }
@@ -36,7 +35,7 @@ pub(super) fn head(cluster: &Cluster) -> Table {
     let mut table = Table::new("");
     match &cluster.name {
         Some(name) => table.row("name", quoted(&super::naming::label(&name.value)), name.origin.clone()),
-        None => table.guessed("name", "\"imported\"", "no file names the cluster"),
+        None => table.guessed("name", "\"imported\"", "no cluster name found in the input"),
     }
     table
 }
@@ -45,19 +44,21 @@ pub(super) fn head(cluster: &Cluster) -> Table {
 fn from(cluster: &Cluster, plan: &Plan<'_>) -> Known<Version> {
     match (&cluster.version, plan.to) {
         (Some(known), _) => known.clone(),
-        (None, Some(to)) if to.minor > 0 => {
-            Known::guessed(Version::new(to.major, to.minor - 1, 0), "no file tells: the minor before the target")
-        }
-        (None, _) => {
-            Known::guessed(Version::new(NEWEST.major, NEWEST.minor - 1, 0), "no file tells: the newest minor but one")
-        }
+        (None, Some(to)) if to.minor > 0 => Known::guessed(
+            Version::new(to.major, to.minor - 1, 0),
+            "no version found in the input; using the minor version before --to",
+        ),
+        (None, _) => Known::guessed(
+            Version::new(NEWEST.major, NEWEST.minor - 1, 0),
+            "no version found in the input; using the second-newest known minor version",
+        ),
     }
 }
 
 fn to(from: Version, plan: &Plan<'_>) -> Known<Version> {
     match plan.to {
         Some(to) => Known { value: to, origin: Origin::Asked("--to") },
-        None => Known::guessed(next_minor(from), "the next minor; --to names another"),
+        None => Known::guessed(next_minor(from), "next minor version; change with --to"),
     }
 }
 
@@ -74,7 +75,7 @@ pub(super) fn strategy(cluster: &Cluster, plan: &Plan<'_>) -> Table {
     let (name, origin) = match (plan.strategy, found) {
         (Some(name), _) => (name, Origin::Asked("--strategy")),
         (None, Some(strategy)) => (strategy.name.value, strategy.name.origin.clone()),
-        (None, None) => ("eks-managed", Origin::guess("no file names who upgrades: see --strategy")),
+        (None, None) => ("eks-managed", Origin::guess("no upgrade tool detected in the input; change with --strategy")),
     };
     table.row("name", quoted(name), origin);
     // What the files set is of their own tool.
@@ -83,7 +84,7 @@ pub(super) fn strategy(cluster: &Cluster, plan: &Plan<'_>) -> Table {
     let from = from(cluster, plan).value;
     let to = to(from, plan).value;
     if to.major == from.major && to.minor > from.minor + 1 {
-        table.guessed("hops", "\"each-minor\"", "a control plane skips no minor");
+        table.guessed("hops", "\"each-minor\"", "the control plane cannot skip minor versions");
     }
     table
 }

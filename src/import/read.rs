@@ -101,31 +101,41 @@ impl Files {
                 Entry::Chart(path) if path == folder => return self.unrendered(&name, &Unrendered::chart(&name), true),
                 Entry::Chart(path) => self.unrendered(&place(path), &Unrendered::chart(&place(path)), false),
                 Entry::Link(path) => {
-                    let message =
-                        Message::warning(config_code::UNREADABLE, place(path), "a link to a folder is not followed");
-                    self.messages.push(message.help("name that folder, too, if it holds manifests"));
+                    let message = Message::warning(
+                        config_code::UNREADABLE,
+                        place(path),
+                        "skipped this symbolic link to a directory",
+                    );
+                    self.messages.push(
+                        message.help("if the linked directory contains manifests, pass it as a separate argument"),
+                    );
                 }
                 Entry::Closed(path, error) => {
-                    self.error(config_code::UNREADABLE, &place(path), format!("cannot read the folder: {error}"), "");
+                    self.error(
+                        config_code::UNREADABLE,
+                        &place(path),
+                        format!("cannot read the directory: {error}"),
+                        "",
+                    );
                 }
             }
         }
         let is_closed = entries.iter().any(|entry| matches!(entry, Entry::Closed(path, _) if path == folder));
         if before == self.names.len() && !is_closed {
-            let help = "name a folder with files that end in .yaml, .yml or .json, or the files themselves";
-            self.error(code::NO_OBJECT, &name, "no YAML or JSON is in the folder", help);
+            let help = "pass a directory that contains .yaml, .yml or .json files, or pass the files directly";
+            self.error(code::NO_OBJECT, &name, "the directory contains no YAML or JSON files", help);
         }
     }
 
     fn too_far(&mut self, name: &str, far: &TooFar) {
-        let help = "name the folder that holds the manifests, or their files";
+        let help = "pass only the directory that contains the manifests, or pass the files directly";
         match far {
             TooFar::Wide => {
-                let text = format!("more than {MAX_ENTRIES} files and folders are in it");
+                let text = format!("the directory contains more than {MAX_ENTRIES} files and subdirectories");
                 self.error(config_code::TOO_MUCH, name, text, help);
             }
             TooFar::Deep(path) => {
-                let text = format!("more than {MAX_LEVELS} folders inside one another");
+                let text = format!("directories are nested more than {MAX_LEVELS} levels deep");
                 self.error(config_code::TOO_MUCH, &path.display().to_string(), text, help);
             }
         }
@@ -141,8 +151,8 @@ impl Files {
         // Before opening, because opening a pipe waits for its other end; a pipe that was named is waited for.
         let metadata = fs::metadata(path);
         if metadata.as_ref().is_ok_and(|metadata| is_device(metadata.file_type())) {
-            let help = "`-` reads standard input";
-            return self.error(config_code::UNREADABLE, &name, "a device, and no file", help);
+            let help = "use `-` to read from standard input";
+            return self.error(config_code::UNREADABLE, &name, "this path is a device, not a regular file", help);
         }
         let size = metadata.map_or(0, |metadata| metadata.len());
         if self.bytes.saturating_add(size) > MAX_BYTES {
@@ -158,14 +168,20 @@ impl Files {
     }
 
     fn too_large(&mut self, name: &str) {
-        let text = format!("more than {} MiB in all, the limit of an import", MAX_BYTES >> 20);
-        let help = "take fewer kinds: `rollproof import --help` prints the command that gathers what matters";
+        let text = format!("the input exceeds the import limit of {} MiB in total", MAX_BYTES >> 20);
+        let help =
+            "export fewer kinds; `rollproof import --print-command` prints a kubectl command for the relevant ones";
         self.error(config_code::TOO_MUCH, name, text, help);
     }
 
     fn too_many(&mut self, place: &str) {
-        let help = "take fewer namespaces or kinds, or leave this file out";
-        self.error(config_code::TOO_MUCH, place, format!("more than {MAX_DOCUMENTS} documents"), help);
+        let help = "export fewer namespaces or kinds, or omit this file";
+        self.error(
+            config_code::TOO_MUCH,
+            place,
+            format!("the input exceeds the import limit of {MAX_DOCUMENTS} YAML or JSON documents"),
+            help,
+        );
     }
 
     fn take_stdin(&mut self, stdin: &mut dyn Read) {
@@ -176,11 +192,13 @@ impl Files {
             false => stdin.take(left + 1 - SNIFFED as u64).read_to_end(&mut bytes).map(|_| true),
         });
         match read {
-            Err(error) => self.error(config_code::UNREADABLE, STDIN, format!("cannot read it: {error}"), ""),
+            Err(error) => {
+                self.error(config_code::UNREADABLE, STDIN, format!("cannot read standard input: {error}"), "")
+            }
             Ok(false) => self.error(
                 code::NO_OBJECT,
                 STDIN,
-                format!("no object of Kubernetes in the first {} MiB", SNIFFED >> 20),
+                format!("no Kubernetes objects found in the first {} MiB of the input", SNIFFED >> 20),
                 GATHER,
             ),
             Ok(true) if bytes.len() as u64 > left => self.too_large(STDIN),
@@ -221,8 +239,9 @@ impl Files {
         }
         if before == self.documents.len() && said == self.messages.len() {
             let message = match unrendered::is_table(text) {
-                true => Message::warning(code::NO_OBJECT, name, "a table for people").help(GATHER),
-                false => Message::warning(code::NO_OBJECT, name, "no object in it"),
+                true => Message::warning(code::NO_OBJECT, name, "the input is kubectl table output, not YAML or JSON")
+                    .help(GATHER),
+                false => Message::warning(code::NO_OBJECT, name, "the file contains no Kubernetes objects"),
             };
             self.messages.push(message);
         }
@@ -269,7 +288,7 @@ impl Files {
         }
         for double in twice {
             let place = format!("{}:{}", self.names[file as usize], double.line);
-            let text = format!("`{}` stands twice in one table: the later holds", double.key);
+            let text = format!("duplicate key `{}`; the last value is used", double.key);
             self.messages.push(Message::warning(config_code::DUPLICATE, place, text));
         }
         Ok(())
@@ -288,26 +307,37 @@ impl Files {
         let place = format!("{name}:{line}:{column}");
         let message = match fault {
             Fault::Copies { .. } => {
-                let text = format!("aliases copy more than {MAX_COPIED} values");
-                Message::error(config_code::TOO_MUCH, place, text).help("write out what the aliases stand for")
+                let text =
+                    format!("YAML aliases expand to more than {MAX_COPIED} values, which exceeds the import limit");
+                Message::error(config_code::TOO_MUCH, place, text)
+                    .help("replace the aliases with the values that they refer to")
             }
             Fault::Width { .. } => {
-                let text = format!("more than {MAX_WIDTH} values in one list or table");
-                Message::error(config_code::TOO_MUCH, place, text).help("leave this file out: no manifest has as many")
+                let text =
+                    format!("a list or mapping has more than {MAX_WIDTH} entries, which exceeds the import limit");
+                Message::error(config_code::TOO_MUCH, place, text)
+                    .help("omit this file; it is unlikely to be a Kubernetes manifest")
             }
             Fault::Documents { .. } => return self.too_many(&place),
             Fault::Template { .. } | Fault::Syntax { .. } if unrendered::is_template(piece.text) => {
                 return self.unrendered(&place, &Unrendered::template(), is_named);
             }
-            Fault::Template { .. } => Message::error(config_code::SYNTAX, place, "a table stands where a key should"),
+            Fault::Template { .. } => Message::error(
+                config_code::SYNTAX,
+                place,
+                "invalid manifest: expected a key, but found a YAML mapping or list",
+            ),
             Fault::Syntax { .. } if unrendered::is_table(text) => {
-                Message::error(code::NO_OBJECT, name, "a table for people").help(GATHER)
+                Message::error(code::NO_OBJECT, name, "the input is kubectl table output, not YAML or JSON")
+                    .help(GATHER)
             }
             Fault::Syntax { message, .. } => {
-                let message = Message::error(config_code::SYNTAX, place, format!("no YAML: {message}"));
+                let message = Message::error(config_code::SYNTAX, place, format!("invalid YAML: {message}"));
                 // Copied from a web page, it looks like a space and is none.
                 match text.lines().nth(line - 1).is_some_and(|line| line.contains('\u{a0}')) {
-                    true => message.help("the line has a no-break space: write a plain one"),
+                    true => {
+                        message.help("this line contains a no-break space (U+00A0); replace it with a regular space")
+                    }
                     false => message,
                 }
             }
@@ -317,7 +347,8 @@ impl Files {
 }
 
 /// What to run for objects that a program can read.
-const GATHER: &str = "`kubectl get -o yaml` prints objects; `rollproof import --help` names those that matter";
+const GATHER: &str =
+    "export objects with `kubectl get -o yaml`; `rollproof import --print-command` prints the full command";
 
 /// Whether it is a terminal, a disk or an endless source such as `/dev/zero`.
 #[cfg(unix)]

@@ -45,7 +45,7 @@ pub(super) fn fill(pools: &mut Vec<Pool>, apps: &[App<'_>], runs_on_masters: boo
     let needs = needs(apps);
     if pools.is_empty() && !runs_on_masters {
         let mut pool = Pool::new("workers", None);
-        pool.zones = Some(Known::guessed(3, "no node is in the files"));
+        pool.zones = Some(Known::guessed(3, "no Nodes found in the input"));
         pools.push(pool);
     }
     let open = pools.iter().filter(|pool| !pool.is_tainted()).count().max(1) as u64;
@@ -53,7 +53,7 @@ pub(super) fn fill(pools: &mut Vec<Pool>, apps: &[App<'_>], runs_on_masters: boo
         // A machine has room for its DaemonSets and for two of the largest pods.
         let size =
             |largest: u32, daemons: u32, usual: u32| largest.saturating_mul(2).saturating_add(daemons).max(usual);
-        let reason = "no file tells: room for the largest pods";
+        let reason = "node size not found in the input; sized to fit the largest pods";
         let cpu = pool
             .cpu
             .get_or_insert_with(|| Known::guessed(size(needs.largest.0, needs.daemons.0, USUAL.0), reason))
@@ -74,6 +74,7 @@ pub(super) fn fill(pools: &mut Vec<Pool>, apps: &[App<'_>], runs_on_masters: boo
             10,
         ));
         let count = most.div_ceil(open).clamp(u64::from(FEWEST.max(needs.apart + 1)), 10_000) as u32;
-        pool.count = Some(Known::guessed(count, "no file tells: what the pods need, and half as much"));
+        pool.count =
+            Some(Known::guessed(count, "node count not found in the input; enough for all pods plus 50% headroom"));
     }
 }

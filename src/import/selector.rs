@@ -113,7 +113,7 @@ impl FromStr for Selector {
             let end = rest.match_indices(',').map(|(at, _)| at).find(|at| !depth(*at)).unwrap_or(rest.len());
             rules.push(rule(rest[..end].trim()).ok_or_else(|| {
                 format!(
-                    "`{}` is no rule for labels; write `app=web`, `app!=web`, `app in (a,b)`, `app` or `!app`",
+                    "`{}` is not a valid label selector; use `app=web`, `app!=web`, `app in (a,b)`, `app` or `!app`",
                     &rest[..end]
                 )
             })?);

@@ -86,10 +86,10 @@ impl Imported {
         let Counts { taken, guessed, lost } = self.counts;
         let many = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
         format!(
-            "{} as {} on {}: {} taken, {guessed} guessed, {lost} lost",
+            "{} as {} on {}: {} read, {guessed} assumed, {lost} not simulated",
             many(self.objects, "object"),
-            many(self.apps, "app"),
-            many(self.machines as usize, "machine"),
+            many(self.apps, "workload"),
+            many(self.machines as usize, "node"),
             many(taken, "value"),
         )
     }

@@ -16,19 +16,25 @@ impl Unrendered {
 
     /// A file of a Helm chart.
     pub(super) fn template() -> Unrendered {
-        let help = "render it first: `helm template CHART | rollproof import -`";
-        Unrendered::new("a template that is not rendered (`{{ }}`)", help)
+        let help = "render the chart first: `helm template CHART | rollproof import -`";
+        Unrendered::new("the file is an unrendered template (it contains `{{ }}`)", help)
     }
 
     /// The folder of a Helm chart.
     pub(super) fn chart(folder: &str) -> Unrendered {
-        Unrendered::new("a Helm chart", format!("render it first: `helm template {folder} | rollproof import -`"))
+        Unrendered::new(
+            "the directory is an unrendered Helm chart",
+            format!("render the chart first: `helm template {folder} | rollproof import -`"),
+        )
     }
 
     /// A folder whose kustomization does more than to list its files.
     pub(super) fn kustomization(folder: &str) -> Unrendered {
-        let what = "a kustomization: its patches, bases and generators are not applied";
-        Unrendered::new(what, format!("build it first: `kubectl kustomize {folder} | rollproof import -`"))
+        let what = "rollproof does not apply the patches, bases or generators of this kustomization";
+        Unrendered::new(
+            what,
+            format!("build the kustomization first: `kubectl kustomize {folder} | rollproof import -`"),
+        )
     }
 }
 
@@ -56,21 +62,23 @@ pub(super) fn recognised(document: &Node, folder: &str) -> Option<Unrendered> {
     match (group, text("kind")) {
         ("kustomize.config.k8s.io", _) => kustomization(document, folder),
         ("helm.toolkit.fluxcd.io", Some("HelmRelease")) => {
-            let help = "render its chart with `helm template`, or take the live objects";
-            Some(Unrendered::new("a HelmRelease of Flux: its objects are in no file", help))
+            let help = "render the chart with `helm template`, or export the objects from the live cluster";
+            Some(Unrendered::new("rollproof cannot read the objects that this Flux HelmRelease deploys", help))
         }
         ("kustomize.toolkit.fluxcd.io", Some("Kustomization")) => {
-            let help = "build the folder that it names with `kubectl kustomize`, or take the live objects";
-            Some(Unrendered::new("a Kustomization of Flux: its objects are in no file", help))
+            let help = "run `kubectl kustomize` on the directory that it references, or export the objects from the \
+                 live cluster";
+            Some(Unrendered::new("rollproof cannot read the objects that this Flux Kustomization deploys", help))
         }
         ("argoproj.io", Some("Application" | "ApplicationSet")) => {
-            let help = "`argocd app manifests NAME` prints its objects; or take the live ones";
-            Some(Unrendered::new("an Application of Argo CD: its objects are in no file", help))
+            let help = "render the objects with `argocd app manifests NAME`, or export them from the live cluster";
+            Some(Unrendered::new("rollproof cannot read the objects that this Argo CD Application deploys", help))
         }
         (_, Some(_)) => None,
-        (_, None) if has("services") => {
-            Some(Unrendered::new("a Compose file", "make manifests of it first: `kompose convert`"))
-        }
+        (_, None) if has("services") => Some(Unrendered::new(
+            "this is a Docker Compose file, not a Kubernetes manifest",
+            "convert the file to Kubernetes manifests first: `kompose convert`",
+        )),
         (_, None) if has("resources") || has("patchesStrategicMerge") || has("patches") => {
             kustomization(document, folder)
         }

@@ -14,9 +14,11 @@ pub(super) fn of_service(app: &mut App<'_>, service: &Service<'_>) {
     let at = service.object.at;
     let kind = at.get("spec.type").unwrap_or(at);
     match service.door() {
-        "NodePort" => {
-            app.table.guessed("service", "\"LoadBalancer\"", "a balancer of somebody's stands before its NodePort")
-        }
+        "NodePort" => app.table.guessed(
+            "service",
+            "\"LoadBalancer\"",
+            "an external load balancer forwards to this NodePort Service",
+        ),
         _ => app.table.taken("service", "\"LoadBalancer\"", kind.spot()),
     }
     if let Some((preset, annotations)) = asked(service) {
@@ -42,9 +44,9 @@ fn asked<'a>(service: &Service<'a>) -> Option<(&'static str, At<'a>)> {
 
 /// The clouds whose balancers have presets: how nodes name them, who upgrades there, the preset, the reason.
 const CLOUDS: [(&str, &str, &str, &str); 3] = [
-    ("gce://", "gke-", "\"google\"", "Google's cloud makes it for a Service"),
-    ("azure://", "aks-", "\"azure\"", "Azure makes it for a Service"),
-    ("aws://", "eks-", "\"elb-classic\"", "AWS makes it for a Service without annotations"),
+    ("gce://", "gke-", "\"google\"", "default load balancer for a Service on Google Cloud"),
+    ("azure://", "aks-", "\"azure\"", "default load balancer for a Service on Azure"),
+    ("aws://", "eks-", "\"elb-classic\"", "default load balancer for a Service on AWS without annotations"),
 ];
 
 /// Gives each balancer that nobody asked for by name the preset of its cloud.
@@ -54,10 +56,13 @@ pub(in crate::import) fn of_cloud(apps: &mut [App<'_>], objects: &[Object<'_>], 
         Some(id) => id.starts_with(scheme),
         None => strategy.is_some_and(|name| name.starts_with(tool)),
     });
-    let (preset, reason) = cloud.map_or(("\"elb-classic\"", "no file names a cloud that has another"), |cloud| {
-        let (_, _, preset, reason) = *cloud;
-        (preset, reason)
-    });
+    let (preset, reason) = cloud.map_or(
+        ("\"elb-classic\"", "AWS Classic ELB (no supported cloud provider detected in the input)"),
+        |cloud| {
+            let (_, _, preset, reason) = *cloud;
+            (preset, reason)
+        },
+    );
     for app in apps.iter_mut().filter(|app| app.table.has("service") && !app.table.has("load_balancer.preset")) {
         let local = preset == "\"google\"" && app.table.has("load_balancer.external_traffic_policy");
         app.table.guessed("load_balancer.preset", if local { "\"google-local\"" } else { preset }, reason);

@@ -34,7 +34,7 @@ pub(in crate::import) fn rows<'a>(apps: &mut [App<'a>], objects: &[Object<'a>], 
         let chosen: Vec<usize> = (0..apps.len()).filter(|index| selects(budget, &apps[*index], &selector)).collect();
         let spot = budget.at.spot();
         let Some((key, at)) = rule(budget.at) else {
-            let reason = format!("`{}` has neither minAvailable nor maxUnavailable that can be read", budget.name);
+            let reason = format!("`{}` has no valid minAvailable or maxUnavailable", budget.name);
             lost.push(Lost { field: "PodDisruptionBudget".to_owned(), reason, spot });
             continue;
         };
@@ -42,7 +42,8 @@ pub(in crate::import) fn rows<'a>(apps: &mut [App<'a>], objects: &[Object<'a>], 
         let policy = budget.at.text_at("spec.unhealthyPodEvictionPolicy").filter(|policy| *policy == "AlwaysAllow");
         match chosen.as_slice() {
             [] => {
-                let reason = format!("`{}` selects no pods of the files: take the live pods, too", budget.name);
+                let reason =
+                    format!("`{}` selects no pods in the input; include its workload or the live pods", budget.name);
                 lost.push(Lost { field: "PodDisruptionBudget".to_owned(), reason, spot });
             }
             [only] if !apps[*only].table.has("pdb") => {

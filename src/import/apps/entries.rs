@@ -15,7 +15,7 @@ use crate::import::sheet::{Lost, quoted};
 /// Requests a second of a group whose rate no file tells.
 const RPS: u32 = 10;
 /// Why a group has that rate.
-const RATE: &str = "no file tells the load";
+const RATE: &str = "manifests do not specify request rates";
 
 /// Gives apps their Services, balancers, routers and users. True if some users need a pool of clients.
 pub(in crate::import) fn rows(
@@ -102,7 +102,11 @@ fn suggest(apps: &mut [App<'_>], services: &[Service<'_>], reached: &BTreeSet<us
         let told = app.table.rows.iter().any(|row| row.key.starts_with("traffic.") || row.key == "router");
         if !told && app.name != caller && app.object.namespace != "kube-system" {
             let line = format!("traffic.{caller} = {{ from = {}, rps = {RPS} }}", quoted(&format!("app:{caller}")));
-            app.table.hint = Some(("no file tells who calls it; if it is this one:".to_owned(), line));
+            app.table.hint = Some((
+                "No clients of this workload were found. If the workload below calls it, uncomment this line:"
+                    .to_owned(),
+                line,
+            ));
         }
     }
 }
@@ -123,25 +127,36 @@ fn direct(app: &mut App<'_>, class: Option<&str>) {
         return;
     }
     let cloud = class.is_some_and(routers::is_clouds);
-    let reason = if cloud { "its Ingress is a balancer of the cloud" } else { "the ingress controller is in no file" };
+    let reason = if cloud {
+        "the Ingress for this workload uses a cloud load balancer"
+    } else {
+        "the ingress controller is not in the input, so a load balancer is simulated instead"
+    };
     app.table.guessed("service", "\"LoadBalancer\"", reason);
     let preset = match class {
         Some("alb") => "\"alb-ip\"",
         Some("gce" | "gce-internal") => "\"google-http\"",
         Some(_) | None => return,
     };
-    app.table.guessed("load_balancer.preset", preset, "the class of its Ingress");
+    app.table.guessed("load_balancer.preset", preset, "based on the ingress class of this workload's Ingress");
 }
 
 fn passes(app: &mut App<'_>, router: Router) {
     if app.table.has("router") {
         return;
     }
-    let reason =
-        if router.is_own { "its image is of this controller" } else { "the nearest preset to this controller" };
+    let reason = if router.is_own {
+        "ingress controller detected from the workload's name or image"
+    } else {
+        "closest available preset for this ingress controller"
+    };
     app.table.guessed("router", quoted(router.preset), reason);
     if !app.table.has("service") {
-        app.table.guessed("service", "\"LoadBalancer\"", "users reach an ingress controller from outside");
+        app.table.guessed(
+            "service",
+            "\"LoadBalancer\"",
+            "external clients reach the ingress controller through a load balancer",
+        );
     }
 }
 
@@ -174,7 +189,7 @@ pub(in crate::import) fn missing(objects: &[Object<'_>], services: &[Service<'_>
         referred(route.at.key("spec"), &mut names);
         let known = |name: &&str| services.iter().any(|service| name.split('.').next() == Some(service.object.name));
         for name in names.iter().filter(|name| !known(name)) {
-            let reason = format!("it leads to Service `{name}`, which is in no file");
+            let reason = format!("the backend Service `{name}` is not in the input or has no selector");
             lost.push(Lost { field: format!("{} {}", route.word, route.name), reason, spot: route.at.spot() });
         }
     }

@@ -27,9 +27,9 @@ impl Hook {
     /// Why it is taken to last so long, where its command does not say it.
     pub(in crate::import) const fn reason(&self) -> &'static str {
         match self {
-            Hook::Sleeps { .. } => "its command sleeps",
+            Hook::Sleeps { .. } => "the preStop hook runs `sleep`",
             Hook::Known { reason, .. } => reason,
-            Hook::Unknown => "there is a hook, and its length stands nowhere",
+            Hook::Unknown => "estimate; the manifest does not show how long the preStop hook takes",
         }
     }
 }
@@ -37,16 +37,16 @@ impl Hook {
 /// Commands that people put into hooks: a word of theirs, how long they take, and why. A command that stops the server
 /// at once buys no time, however long it goes on after that.
 const KNOWN: [(&str, u64, &str); 10] = [
-    ("wait-shutdown", 10, "/wait-shutdown stops nginx at once, then waits"),
-    ("-s quit", 10, "nginx stops accepting at once"),
-    ("-s stop", 10, "nginx stops at once"),
-    ("nodetool", 30_000, "nodetool drain writes memory to disk: an estimate"),
-    ("pg_ctl", 10_000, "PostgreSQL writes a checkpoint: an estimate"),
-    ("redis-cli", 5_000, "Redis saves or fails over: an estimate"),
-    ("rabbitmq", 15_000, "RabbitMQ hands its queues over: an estimate"),
-    ("consul leave", 5_000, "Consul leaves its cluster: an estimate"),
-    ("calico-node", 1_000, "Calico marks its node: an estimate"),
-    ("curl", 1_000, "one request: an estimate"),
+    ("wait-shutdown", 10, "the /wait-shutdown preStop hook stops nginx immediately and then waits"),
+    ("-s quit", 10, "the preStop hook makes nginx stop accepting connections immediately"),
+    ("-s stop", 10, "the preStop hook stops nginx immediately"),
+    ("nodetool", 30_000, "estimated time for `nodetool drain` to flush memtables to disk"),
+    ("pg_ctl", 10_000, "estimated time for PostgreSQL to write a checkpoint"),
+    ("redis-cli", 5_000, "estimated time for Redis to save its data or fail over"),
+    ("rabbitmq", 15_000, "estimated time for RabbitMQ to hand over its queues"),
+    ("consul leave", 5_000, "estimated time for the Consul agent to leave its cluster"),
+    ("calico-node", 1_000, "estimated time for Calico to mark its node as shutting down"),
+    ("curl", 1_000, "estimated time for a preStop hook that sends one request"),
 ];
 
 /// What a hook does.
@@ -55,7 +55,7 @@ pub(in crate::import) fn hook(at: At<'_>) -> Hook {
         return Hook::Sleeps { seconds, native: true };
     }
     if at.get("httpGet").or(at.get("tcpSocket")).is_some() {
-        return Hook::Known { millis: 1_000, reason: "one request: an estimate" };
+        return Hook::Known { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
     }
     let command: Vec<&str> = at.list("exec.command").filter_map(At::text).collect();
     let command = command.join(" ");

@@ -101,7 +101,7 @@ fn injected(app: &App<'_>, objects: &[Object<'_>], mesh: &Mesh, version: Option<
         || mesh.native_from.zip(version).is_some_and(|(from, version)| (version.major, version.minor) >= (1, from));
     let native = mesh.native.iter().find_map(|name| said(name)).map_or_else(by_version, |word| word == "true");
     let waits = mesh.waits.and_then(|name| said(name)?.parse::<u64>().ok()).unwrap_or(0);
-    let kind = if native { "a native sidecar" } else { "a plain container" };
-    let reason = format!("`{mark}` has the mesh put {} into each pod, taken to be {kind}", mesh.proxy);
+    let kind = if native { "a native sidecar" } else { "a regular container" };
+    let reason = format!("`{mark}` makes the service mesh inject {} into each pod; simulated as {kind}", mesh.proxy);
     Some((value(native, waits.saturating_add(mesh.accepts)), Origin::guess(reason)))
 }

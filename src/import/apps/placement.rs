@@ -78,7 +78,7 @@ fn pool(app: &mut App<'_>, pools: &[Pool], masters_run_apps: bool) {
     }
     let at = spot.or_else(|| app.pod.get("tolerations").map(At::spot)).unwrap_or(app.pod.spot());
     if suited.is_empty() && !pools.is_empty() {
-        let reason = "no pool of workers has what it asks for: it may run on all";
+        let reason = "no worker node pool matches these scheduling constraints, so they are ignored";
         app.table.lose("nodeSelector, affinity, tolerations", reason, at);
         return;
     }
@@ -146,9 +146,17 @@ fn spread(app: &mut App<'_>) {
     let second = constraints.iter().filter(hard).nth(1).map(|at| at.spot());
     rows.into_iter().for_each(|(key, value, spot)| app.table.taken(key, value, spot));
     if let Some(spot) = others.first() {
-        app.table.lose("podAffinity, podAntiAffinity", "rules towards other apps have no key", *spot);
+        app.table.lose(
+            "podAffinity, podAntiAffinity",
+            "affinity rules that refer to pods of other workloads are not supported",
+            *spot,
+        );
     }
     if let Some(spot) = second.filter(|_| hard_rules > 1) {
-        app.table.lose("topologySpreadConstraints", "an app has one rule here, the one over zones first", spot);
+        app.table.lose(
+            "topologySpreadConstraints",
+            "only one constraint per workload is simulated; a zone constraint takes precedence",
+            spot,
+        );
     }
 }

@@ -20,7 +20,9 @@ pub(in crate::import) fn rows(app: &mut App<'_>, objects: &[Object<'_>]) {
     let own = || app.containers().filter(|container| !mesh::is_proxy(container));
     let others = own().count().saturating_sub(1);
     if let Some(second) = own().nth(1).filter(|_| app.shape != Shape::DaemonSet) {
-        let reason = format!("an app is one process here: {others} more end and answer with it");
+        let reason = format!(
+            "each pod is simulated as one process; its other containers ({others}) serve and stop with the first"
+        );
         app.table.lose("containers", reason, second.spot());
     }
 }
@@ -106,7 +108,11 @@ fn ending(app: &mut App<'_>) {
     let longest = hooks.map(|at| (hooks::hook(at), at.spot())).max_by_key(|(hook, _)| hook.millis());
     match longest {
         Some((_, spot)) if grace.is_some_and(|(count, _)| count == 0) => {
-            app.table.lose("lifecycle.preStop", "a grace period of 0 leaves it no time", spot);
+            app.table.lose(
+                "lifecycle.preStop",
+                "terminationGracePeriodSeconds is 0, so the hook has no time to run",
+                spot,
+            );
         }
         Some((Hook::Sleeps { seconds: count, native }, spot)) => {
             app.table.taken("pre_stop", seconds(count), spot);
@@ -147,7 +153,11 @@ fn priority(app: &mut App<'_>, objects: &[Object<'_>]) {
     let put = |app: &mut App<'_>, value: i64, spot: Spot| match u32::try_from(value) {
         Ok(0) => {}
         Ok(value) => app.table.taken("priority", value.min(2_000_001_000), spot),
-        Err(_) => app.table.lose("priorityClassName", "a priority below 0: its pods go first of all", spot),
+        Err(_) => app.table.lose(
+            "priorityClassName",
+            "negative priorities are not supported, so the pods get priority 0",
+            spot,
+        ),
     };
     let Some(at) = app.pod.get("priorityClassName").filter(|at| at.text() != Some("")) else {
         if let Some(class) = classes().find(|class| class.at.is_set("globalDefault")) {
@@ -162,7 +172,7 @@ fn priority(app: &mut App<'_>, objects: &[Object<'_>]) {
             Some(class) => put(app, value(class), at.spot()),
             None => app.table.lose(
                 "priorityClassName",
-                "its PriorityClass is in no file: the priority is 0 here",
+                "the PriorityClass is not in the input, so the pods get priority 0",
                 at.spot(),
             ),
         },

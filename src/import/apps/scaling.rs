@@ -31,7 +31,7 @@ pub(in crate::import) fn rows(
             lost.push(Lost { field: object.word.to_owned(), reason, spot: object.at.spot() });
         };
         let Some(app) = app else {
-            lose(format!("`{}` scales no workload of the files", object.name));
+            lose(format!("the scale target of `{}` is not in the input", object.name));
             continue;
         };
         one(app, object, metrics.as_deref(), &mut lose);
@@ -58,14 +58,17 @@ fn one(app: &mut App<'_>, object: &Object<'_>, metrics: Option<&str>, lose: &mut
     }
     let asks_nothing = app.table.rows.iter().any(|row| row.key == "cpu" && row.value == "0");
     let Some((target, rate)) = wanted(object) else {
-        return lose(format!("`{name}` scales by what is no CPU: its {} replicas stay here", app.replicas.value));
+        return lose(format!(
+            "the scaling metric of `{name}` is not supported; the replica count stays at {}",
+            app.replicas.value
+        ));
     };
     if asks_nothing && rate.is_none() {
-        return lose(format!("`{name}` scales by CPU, and the pods ask for none: it cannot"));
+        return lose(format!("`{name}` cannot scale on CPU utilization because the pods have no CPU requests"));
     }
     if app.replicas.value > min {
         return lose(format!(
-            "`{name}` has scaled up under a load that no file tells: its {} replicas stay here",
+            "`{name}` has already scaled up under an unknown load; the replica count stays at {}",
             app.replicas.value
         ));
     }

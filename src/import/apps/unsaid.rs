@@ -6,23 +6,26 @@ use crate::import::node::At;
 
 /// Of a pod: the path, and what is missing without it.
 const POD: [(&str, &str); 3] = [
-    ("affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution", "a wish for some nodes has no key"),
-    ("runtimeClassName", "a runtime of its own may take longer to start"),
-    ("schedulerName", "another scheduler than the cluster's has rules of its own"),
+    (
+        "affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution",
+        "preferred node affinity is ignored when pods are scheduled",
+    ),
+    ("runtimeClassName", "pods may take longer to start with a custom container runtime"),
+    ("schedulerName", "the pods are scheduled by the rules of the default scheduler instead"),
 ];
 
 /// Of a workload.
 const SPEC: [(&str, &str); 2] = [
-    ("paused", "a new template waits until somebody resumes it"),
-    ("updateStrategy.rollingUpdate.maxUnavailable", "a StatefulSet replaces one pod at a time here"),
+    ("paused", "rollouts of this workload are simulated as if it were not paused"),
+    ("updateStrategy.rollingUpdate.maxUnavailable", "a simulated StatefulSet rollout replaces one pod at a time"),
 ];
 
 /// Of a Service.
 const SERVICE: [(&str, &str); 4] = [
-    ("publishNotReadyAddresses", "clients get pods that are not Ready, too"),
-    ("sessionAffinity", "clients that keep to a pod are modelled by `connections = \"kept-alive\"`"),
-    ("internalTrafficPolicy", "clients reach pods of their own node only"),
-    ("trafficDistribution", "clients prefer pods that are near"),
+    ("publishNotReadyAddresses", "the real Service also sends traffic to pods that are not Ready"),
+    ("sessionAffinity", "to approximate clients that stay on one pod, set `connections = \"kept-alive\"`"),
+    ("internalTrafficPolicy", "the real Service sends in-cluster traffic only to pods on the client's node"),
+    ("trafficDistribution", "the real Service prefers endpoints that are close to the client"),
 ];
 
 /// Notes them.
@@ -55,18 +58,22 @@ fn containers(app: &mut App<'_>) {
     // One that restarts is a sidecar: it does not hold the start up until it ends.
     let runs_first = |at: &At<'_>| at.text_at("restartPolicy") != Some("Always");
     if let Some(at) = app.pod.list("initContainers").find(runs_first).filter(|_| app.shape != Shape::DaemonSet) {
-        let reason = "they delay each start by a time that no file tells: see `start_up`";
+        let reason = "init containers delay pod startup by an unknown time; add that time to `start_up`";
         app.table.lose("initContainers", reason, at.spot());
     }
     let patience = app.pod.list("tolerations").find_map(|at| at.key("tolerationSeconds"));
     if let Some(at) = patience.filter(|at| at.whole() != Some(300)) {
-        let reason = "one for the cluster: `cluster.control_plane.controllers.toleration`";
+        let reason = "all pods share one value; set it with `cluster.control_plane.controllers.toleration`";
         app.table.lose("tolerationSeconds", reason, at.spot());
     }
     let limits = app.containers().filter_map(|container| container.get("resources.limits"));
     let device = limits.flat_map(At::entries).find(|(name, _)| name.contains('/')).map(|(_, at)| at.spot());
     if let Some(spot) = device {
-        app.table.lose("resources", "a device of its host, as a GPU is: name the `pool` that has it", spot);
+        app.table.lose(
+            "resources",
+            "extended resources such as GPUs are ignored; set `pool` to the node pool that provides them",
+            spot,
+        );
     }
 }
 
@@ -74,7 +81,11 @@ fn containers(app: &mut App<'_>) {
 fn injected(app: &mut App<'_>) {
     let mark = app.object.at.get("spec.template.metadata.annotations").and_then(|at| at.key("dapr.io/enabled"));
     if let Some(at) = mark.filter(|at| at.text() != Some("false")) {
-        app.table.lose("injected sidecar", "a proxy in each pod starts before it and ends with it", at.spot());
+        app.table.lose(
+            "injected sidecar",
+            "the Dapr sidecar starts before the application container and stops with it",
+            at.spot(),
+        );
     }
 }
 
@@ -92,7 +103,12 @@ pub(in crate::import) fn services(apps: &mut [App<'_>], services: &[Service<'_>]
                 table.lose(field, reason, at.spot());
             }
             if let Some(at) = spec.key("clusterIP").filter(|at| at.text() == Some("None")) {
-                table.lose("clusterIP: None", "clients that pick pods by DNS keep to them longer", at.spot());
+                table.lose(
+                    "clusterIP: None",
+                    "clients of a headless Service resolve pods through DNS and may keep using a terminated pod for \
+                     longer",
+                    at.spot(),
+                );
             }
         }
     }

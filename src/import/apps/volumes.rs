@@ -32,7 +32,9 @@ pub(in crate::import) fn rows(app: &mut App<'_>, objects: &[Object<'_>]) {
         _ if app.shape == Shape::DaemonSet => {}
         Some((Binds::Node, spot)) => app.table.taken("volume", "{ binds = \"node\" }", spot),
         Some((Binds::Zone, spot)) => app.table.taken("volume", "{}", spot),
-        Some((Binds::Perhaps, _)) => app.table.guessed("volume", "{}", "its claim is in no file: a disk of one zone"),
+        Some((Binds::Perhaps, _)) => {
+            app.table.guessed("volume", "{}", "zonal disk (the PersistentVolumeClaim is not in the input)")
+        }
         Some((Binds::Nothing, spot)) => app.table.taken("volume", "\"none\"", spot),
         None => {}
     }
@@ -43,7 +45,11 @@ pub(in crate::import) fn rows(app: &mut App<'_>, objects: &[Object<'_>]) {
         app.table.taken("local_data", true, at.spot());
     }
     if let Some(at) = app.pod.list("volumes").find(|volume| volume.key("hostPath").is_some()) {
-        app.table.lose("hostPath", "what it keeps on its node stays behind when it moves", at.spot());
+        app.table.lose(
+            "hostPath",
+            "data in a hostPath volume stays on the old node when the pod is rescheduled",
+            at.spot(),
+        );
     }
 }
 

@@ -41,7 +41,7 @@ pub(in crate::import) fn tables(
                 lost.push(Lost { field: "webhook".to_owned(), reason, spot: webhook.spot() });
             };
             if webhook.list("rules").next().is_none() {
-                lose("its rules are filled in at run time: take the live object");
+                lose("the webhook's rules are added at run time; export the object from the live cluster");
                 continue;
             }
             let rules = rules(webhook, objects);
@@ -54,7 +54,7 @@ pub(in crate::import) fn tables(
                 Some(found.object.name) == service && found.object.namespace == namespace.unwrap_or("default")
             });
             let Some(app) = behind.and_then(|found| found.apps.first()) else {
-                lose("who answers it is in no file");
+                lose("the workload that serves this webhook is not in the input");
                 continue;
             };
             let mut table = Table::new("[[webhook]]");
@@ -148,6 +148,10 @@ fn exempt(table: &mut Table, webhook: At<'_>, apps: &[App<'_>], objects: &[Objec
         table.taken("exempt", format!("[{}]", free.join(", ")), at.spot());
     }
     if let Some(at) = webhook.get("matchConditions") {
-        table.lose("matchConditions", "expressions are not evaluated: it is asked more often here", at.spot());
+        table.lose(
+            "matchConditions",
+            "CEL expressions are not evaluated, so the simulated webhook is called more often than the real one",
+            at.spot(),
+        );
     }
 }

@@ -23,7 +23,7 @@ pub(in crate::import) fn workloads<'a>(
         match templated(object, shape) {
             Ok(app) => apps.push(app),
             Err(why) => {
-                let text = format!("{} `{}` is left out: {why}", object.word, object.name);
+                let text = format!("skipped {} `{}`: {why}", object.word, object.name);
                 messages.push(Message::warning(code::DOUBTFUL, place(object.at), text));
             }
         }
@@ -58,9 +58,9 @@ fn templated<'a>(object: &Object<'a>, shape: Shape) -> Result<App<'a>, &'static 
     let template = object.at.get("spec.template");
     let pod = template
         .and_then(|template| template.key("spec"))
-        .ok_or("it has no pod template, as a patch for kustomize has none")?;
+        .ok_or("it has no pod template and may be a Kustomize patch")?;
     if is_patch(object) {
-        return Err("its template has no containers, as that of a patch for kustomize");
+        return Err("its pod template has no containers, so it may be a Kustomize patch");
     }
     let labels = template.map(|template| labels(template, "metadata.labels")).unwrap_or_default();
     Ok(App {
@@ -81,14 +81,14 @@ fn replicas(object: &Object<'_>, shape: Shape) -> Known<u32> {
         return Known::taken(1, object.at.get("spec").unwrap_or(object.at).spot());
     };
     let Some(count) = given.whole().and_then(|count| u32::try_from(count).ok()) else {
-        return Known::guessed(1, format!("`{path}` is no number: a variable that is not filled in?"));
+        return Known::guessed(1, format!("`{path}` is not a number; it may be an unsubstituted variable"));
     };
     // A plan begins with what runs. Pods that find no room today would find none in the model either.
     let ready = object.at.count_at("status.readyReplicas").unwrap_or(0) as u32;
     let live =
         object.at.get("status.observedGeneration").is_some() && matches!(shape, Shape::Deployment | Shape::StatefulSet);
     match live && ready < count {
-        true => Known::guessed(ready, format!("{ready} of {count} pods are Ready today")),
+        true => Known::guessed(ready, format!("only {ready} of {count} pods are currently Ready")),
         false => Known::taken(count, given.spot()),
     }
 }

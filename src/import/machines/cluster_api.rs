@@ -49,7 +49,7 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
         cluster.actors.push(health_check(objects));
     }
     if definition.is_some() || !cluster.pools.is_empty() {
-        let name = Known::guessed("cluster-api", "the cluster is defined for Cluster API");
+        let name = Known::guessed("cluster-api", "the input contains Cluster API objects");
         cluster.strategy = Some(Strategy { name, rows });
     }
     cluster
@@ -68,7 +68,8 @@ fn versions(cluster: &mut Cluster, at: Option<At<'_>>) {
 
 /// A variable of a template.
 fn unfilled(field: &str, spot: Spot) -> Lost {
-    let reason = "a variable that is not filled in: `clusterctl generate` or `envsubst` does".to_owned();
+    let reason =
+        "the value looks like an unsubstituted variable; run `clusterctl generate` or `envsubst` first".to_owned();
     Lost { field: field.to_owned(), reason, spot }
 }
 
@@ -85,9 +86,9 @@ fn pool(at: At<'_>, name: &str, names: &mut Names) -> Pool {
         Some((Some(count), spot)) => Known::taken(count.clamp(1, 100_000) as u32, spot),
         Some((None, spot)) => {
             pool.lost.push(unfilled("replicas", spot));
-            Known::guessed(1, "`replicas` is a variable")
+            Known::guessed(1, "`replicas` is an unsubstituted variable")
         }
-        None => Known::guessed(1, "Cluster API makes one"),
+        None => Known::guessed(1, "Cluster API defaults to 1 replica"),
     });
     let domains = at.list("failureDomains").count().max(1) as u32;
     pool.zones =

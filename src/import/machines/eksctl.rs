@@ -22,8 +22,8 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     let (own, managed) = (at.list("nodeGroups"), at.list("managedNodeGroups"));
     cluster.pools = own.chain(managed.clone()).map(|group| pool(at, group, &mut names)).collect();
     for (field, reason) in [
-        ("fargateProfiles", "Fargate's pods have a machine each, which no plan rolls"),
-        ("autoModeConfig", "EKS Auto Mode chooses machines itself: none is counted here"),
+        ("fargateProfiles", "each Fargate pod runs on its own node, which no upgrade strategy replaces"),
+        ("autoModeConfig", "nodes that EKS Auto Mode provisions are not included in the scenario"),
     ] {
         if let Some(given) = at.get(field) {
             cluster.lost.push(Lost { field: field.to_owned(), reason: reason.to_owned(), spot: given.spot() });
@@ -40,7 +40,7 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
             origin: Origin::Taken(at.spot()),
         }));
     }
-    let name = Known::guessed("eks-managed", "the cluster is defined for eksctl");
+    let name = Known::guessed("eks-managed", "the input contains an eksctl ClusterConfig");
     cluster.strategy = Some(Strategy { name, rows });
     cluster
 }
@@ -51,7 +51,8 @@ fn pool(whole: At<'_>, at: At<'_>, names: &mut Names) -> Pool {
     let (least, most) = (size("minSize"), size("maxSize"));
     let given = size("desiredCapacity").or(least).filter(|(count, _)| *count > 0);
     pool.count = Some(
-        given.map_or_else(|| Known::guessed(2, "eksctl makes two nodes"), |(count, spot)| Known::taken(count, spot)),
+        given
+            .map_or_else(|| Known::guessed(2, "eksctl defaults to 2 nodes"), |(count, spot)| Known::taken(count, spot)),
     );
     if let (Some((least, spot)), Some((most, _))) = (least, most)
         && least < most
@@ -66,9 +67,12 @@ fn pool(whole: At<'_>, at: At<'_>, names: &mut Names) -> Pool {
         None => {
             // Source: eksctl `defaults.go`, DefaultNodeType.
             let size = crate::import::machine_size::machine_size("m5.large");
-            pool.cpu = size.map(|size| Known::guessed(size.cpu, "eksctl takes an m5.large, less what its node keeps"));
-            pool.memory =
-                size.map(|size| Known::guessed(size.memory, "eksctl takes an m5.large, less what its node keeps"));
+            pool.cpu = size.map(|size| {
+                Known::guessed(size.cpu, "eksctl's default instance type (m5.large), minus reserved resources")
+            });
+            pool.memory = size.map(|size| {
+                Known::guessed(size.memory, "eksctl's default instance type (m5.large), minus reserved resources")
+            });
         }
     }
     let mut all = pairs(labels(at, "labels").into_iter());

@@ -19,7 +19,8 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
         pool.labels = Some(all);
         pool.taints = Taint::all(at, "spec.template.spec.taints");
         if let Some(limits) = at.get("spec.limits") {
-            let reason = "a plan that needs more machines than the limit would wait".to_owned();
+            let reason = "NodePool limits are ignored; a real upgrade waits if it needs more capacity than they allow"
+                .to_owned();
             pool.lost.push(Lost { field: "spec.limits".to_owned(), reason, spot: limits.spot() });
         }
         cluster.pools.push(pool);
@@ -35,7 +36,7 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
         }
     }
     if !cluster.pools.is_empty() {
-        let name = Known::guessed("karpenter-drift", "Karpenter makes the nodes");
+        let name = Known::guessed("karpenter-drift", "the input contains a Karpenter NodePool");
         cluster.strategy = Some(Strategy { name, rows });
     }
     cluster

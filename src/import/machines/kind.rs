@@ -25,6 +25,6 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     }
     let image = nodes.iter().find_map(|node| node.key("image"));
     cluster.version = image.and_then(|at| Some(Known::taken(of_image(at.text()?)?, at.spot())));
-    cluster.strategy = Some(Strategy::guessed("kubeadm", "kind sets its nodes up with kubeadm"));
+    cluster.strategy = Some(Strategy::guessed("kubeadm", "kind clusters are bootstrapped with kubeadm"));
     cluster
 }

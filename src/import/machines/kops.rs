@@ -27,7 +27,7 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
             Some("Master" | "ControlPlane") => masters.push(group),
             Some("Bastion") => {}
             Some("APIServer") => {
-                lose(&mut cluster, "role: APIServer", "dedicated API servers have no key", group.at.spot())
+                lose(&mut cluster, "role: APIServer", "dedicated API server nodes are not supported", group.at.spot())
             }
             Some(_) | None => cluster.pools.push(pool(group, &names.give(&[group.name]))),
         }
@@ -102,7 +102,7 @@ fn pool(group: &Object<'_>, name: &str) -> Pool {
         _ if at.text_at("spec.manager") == Some("Karpenter") => None,
         Some((least, spot)) if least > 0 => Some(Known::taken(least, spot)),
         Some((_, spot)) => most.filter(|(most, _)| *most > 0).map(|_| Known { value: 1, origin: Origin::Taken(spot) }),
-        None => Some(Known::guessed(2, "kops makes two nodes")),
+        None => Some(Known::guessed(2, "kOps defaults to 2 nodes")),
     };
     if let (Some((least, spot)), Some((most, _))) = (least, most)
         && least < most
@@ -121,8 +121,11 @@ fn pool(group: &Object<'_>, name: &str) -> Pool {
             pool.lost.push(Lost { field: field.to_owned(), reason: reason.to_owned(), spot: at.spot() });
         }
     };
-    lose("spec.warmPool", "warm machines boot faster than others");
-    lose("spec.mixedInstancesPolicy", "spot machines may go at any time: see `rollproof list faults`");
+    lose("spec.warmPool", "instances from a warm pool start faster than the simulated ones");
+    lose(
+        "spec.mixedInstancesPolicy",
+        "Spot Instances can be interrupted at any time; to add such a fault, see `rollproof list faults`",
+    );
     pool
 }
 
@@ -146,5 +149,5 @@ fn strategy(cluster: &Cluster, definition: Option<&Object<'_>>) -> Strategy {
         let value = count_or_share(at).or_else(|| at.flag().map(|flag| flag.to_string()));
         rows.extend(value.map(|value| Row { key: key.to_owned(), value, origin: Origin::Taken(at.spot()) }));
     }
-    Strategy { name: Known::guessed(name, "the cluster is defined for kops"), rows }
+    Strategy { name: Known::guessed(name, "the input contains a kOps Cluster or InstanceGroup"), rows }
 }

@@ -23,12 +23,13 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
         }
         flags::extra_args(&mut cluster, at.get("etcd.local"));
         if let Some(external) = at.get("etcd.external") {
-            let reason = "etcd of its own is not modelled: it runs on the masters here".to_owned();
+            let reason =
+                "external etcd is not supported; the simulated etcd runs on the control-plane nodes".to_owned();
             cluster.lost.push(Lost { field: "etcd.external".to_owned(), reason, spot: external.spot() });
         }
         let is_whole = at.get("kubernetesVersion").or(at.get("networking")).map(At::spot).is_some();
         if is_whole {
-            cluster.strategy = Some(Strategy::guessed("kubeadm", "the cluster is configured for kubeadm"));
+            cluster.strategy = Some(Strategy::guessed("kubeadm", "the input contains a kubeadm configuration"));
         }
     }
     cluster

@@ -111,13 +111,14 @@ impl Pool {
         let Some((at, name)) = at.and_then(|at| Some((at, at.text()?))) else { return };
         match machine_size(name) {
             Some(size) => {
-                let reason = format!("of type {name}, less what its node keeps");
+                let reason = format!("based on instance type {name}, minus reserved resources");
                 self.cpu = Some(Known::guessed(size.cpu, reason.clone()));
                 self.memory = Some(Known::guessed(size.memory, reason));
             }
             None => self.lost.push(Lost {
-                field: "machine type".to_owned(),
-                reason: "its name does not tell cores and memory: set `cpu` and `memory`".to_owned(),
+                field: "instance type".to_owned(),
+                reason: "cannot derive CPU and memory from the type's name; set `cpu` and `memory` for this node pool"
+                    .to_owned(),
                 spot: at.spot(),
             }),
         }

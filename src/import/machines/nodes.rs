@@ -15,16 +15,20 @@ use crate::import::versions::version;
 /// Labels that name a node's pool, and the strategy that goes with the provider. Sources: the providers' documentation
 /// of node labels; kops `pkg/nodelabels`; karpenter `pkg/apis/v1/labels.go`.
 const POOL_LABELS: [(&str, &str, &str); 13] = [
-    ("karpenter.sh/nodepool", "karpenter-drift", "Karpenter has labelled the nodes"),
-    ("karpenter.sh/provisioner-name", "karpenter-drift", "Karpenter has labelled the nodes"),
-    ("eks.amazonaws.com/nodegroup", "eks-managed", "EKS has labelled the nodes"),
-    ("alpha.eksctl.io/nodegroup-name", "eks-managed", "eksctl has labelled the nodes"),
-    ("cloud.google.com/gke-nodepool", "gke-surge", "GKE has labelled the nodes"),
-    ("kubernetes.azure.com/agentpool", "aks-rolling", "AKS has labelled the nodes"),
-    ("agentpool", "aks-rolling", "AKS has labelled the nodes"),
-    ("kops.k8s.io/instancegroup", "kops", "kops has labelled the nodes"),
-    ("worker.gardener.cloud/pool", "gardener-mcm", "Gardener has labelled the nodes"),
-    ("doks.digitalocean.com/node-pool", "gke-surge", "DigitalOcean surges by nodes as GKE does"),
+    ("karpenter.sh/nodepool", "karpenter-drift", "the nodes have Karpenter labels"),
+    ("karpenter.sh/provisioner-name", "karpenter-drift", "the nodes have Karpenter labels"),
+    ("eks.amazonaws.com/nodegroup", "eks-managed", "the nodes have EKS node group labels"),
+    ("alpha.eksctl.io/nodegroup-name", "eks-managed", "the nodes have eksctl labels"),
+    ("cloud.google.com/gke-nodepool", "gke-surge", "the nodes have GKE node pool labels"),
+    ("kubernetes.azure.com/agentpool", "aks-rolling", "the nodes have AKS node pool labels"),
+    ("agentpool", "aks-rolling", "the nodes have AKS node pool labels"),
+    ("kops.k8s.io/instancegroup", "kops", "the nodes have kOps instance group labels"),
+    ("worker.gardener.cloud/pool", "gardener-mcm", "the nodes have Gardener labels"),
+    (
+        "doks.digitalocean.com/node-pool",
+        "gke-surge",
+        "the nodes have DigitalOcean labels, and its surge upgrades resemble GKE's",
+    ),
     ("node-pool", "", ""),
     ("nodepool", "", ""),
     ("node-group", "", ""),
@@ -32,11 +36,15 @@ const POOL_LABELS: [(&str, &str, &str); 13] = [
 
 /// What else tells who upgrades the nodes: a start of a label or an annotation.
 const MARKS: [(&str, &str, &str); 5] = [
-    ("cluster.x-k8s.io/", "cluster-api", "Cluster API has annotated the nodes"),
-    ("machineconfiguration.openshift.io/", "openshift-mco", "OpenShift has annotated the nodes"),
-    ("plan.upgrade.cattle.io/", "system-upgrade-controller", "its controller has labelled the nodes"),
-    ("oci.oraclecloud.com/", "gke-surge", "OKE replaces nodes one ahead as GKE does"),
-    ("kubeadm.alpha.kubernetes.io/", "kubeadm", "kubeadm has annotated the nodes"),
+    ("cluster.x-k8s.io/", "cluster-api", "the nodes have Cluster API annotations"),
+    ("machineconfiguration.openshift.io/", "openshift-mco", "the nodes have OpenShift annotations"),
+    ("plan.upgrade.cattle.io/", "system-upgrade-controller", "the nodes have system-upgrade-controller labels"),
+    (
+        "oci.oraclecloud.com/",
+        "gke-surge",
+        "the nodes have OKE labels, and OKE creates each replacement node first, as GKE does",
+    ),
+    ("kubeadm.alpha.kubernetes.io/", "kubeadm", "the nodes have kubeadm annotations"),
 ];
 
 const ROLES: [&str; 3] =
@@ -117,11 +125,11 @@ fn strategy(node: &Machine<'_>) -> Option<Strategy> {
     if let Some((_, name, reason)) = by_pool {
         Some(Strategy::guessed(name, reason))
     } else if kubelet.contains("+k3s") || kubelet.contains("+rke2") {
-        Some(Strategy::guessed("system-upgrade-controller", "the kubelets are of k3s or RKE2"))
+        Some(Strategy::guessed("system-upgrade-controller", "the kubelet version indicates k3s or RKE2"))
     } else if image.starts_with("Talos") {
         Some(Strategy::guessed("talos-k8s", "the nodes run Talos"))
     } else if kubelet.contains("-eks-") {
-        Some(Strategy::guessed("eks-managed", "the kubelets are of EKS"))
+        Some(Strategy::guessed("eks-managed", "the kubelet version indicates EKS"))
     } else {
         MARKS.iter().find(|(start, ..)| has(start)).map(|(_, name, reason)| Strategy::guessed(name, reason))
     }
@@ -139,7 +147,8 @@ fn uneven<'m, 'a: 'm>(cluster: &mut Cluster, nodes: impl Iterator<Item = &'m Mac
         && let Some(spot) = minors.values().next()
     {
         let all: Vec<String> = minors.keys().map(|(major, minor)| format!("{major}.{minor}")).collect();
-        let reason = format!("nodes run {}: all begin at the highest", all.join(" and "));
+        let reason =
+            format!("the nodes run Kubernetes {}; all simulated nodes start at the highest version", all.join(" and "));
         cluster.lost.push(Lost { field: "status.nodeInfo.kubeletVersion".to_owned(), reason, spot: *spot });
     }
 }
@@ -168,7 +177,7 @@ fn zones(nodes: &[Machine<'_>]) -> Known<u32> {
     let all: BTreeSet<&str> = nodes.iter().filter_map(Machine::zone).collect();
     match nodes.iter().find(|node| node.zone().is_some()) {
         Some(node) => Known::taken(all.len() as u32, node.spot()),
-        None => Known::guessed(1, "no node names its zone"),
+        None => Known::guessed(1, "the control-plane nodes have no zone label"),
     }
 }
 
@@ -205,7 +214,7 @@ fn pool(name: &str, nodes: &[&Machine<'_>]) -> Pool {
     pool.count = Some(Known::taken(nodes.len() as u32, first.spot()));
     let all: BTreeSet<&str> = nodes.iter().filter_map(|node| node.zone()).collect();
     pool.zones = Some(match all.len() {
-        0 => Known::guessed(1, "no node names its zone"),
+        0 => Known::guessed(1, "the nodes in this pool have no zone label"),
         count => Known::taken(count as u32, first.spot()),
     });
     let (cpu, memory) = nodes.iter().map(|node| node.room()).fold((None, None), least);
@@ -224,7 +233,8 @@ fn pool(name: &str, nodes: &[&Machine<'_>]) -> Pool {
     pool.unbalanced = nodes.iter().all(|node| node.label(EXCLUDED).is_some()).then(|| first.spot());
     for node in nodes {
         if node.object.at.is_set("spec.unschedulable") {
-            let (field, reason) = ("spec.unschedulable".to_owned(), "a cordoned node begins as one in use".to_owned());
+            let (field, reason) =
+                ("spec.unschedulable".to_owned(), "this cordoned node starts the simulation as schedulable".to_owned());
             pool.lost.push(Lost { field, reason, spot: node.spot() });
         } else if node
             .object
@@ -233,7 +243,7 @@ fn pool(name: &str, nodes: &[&Machine<'_>]) -> Pool {
             .any(|at| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True"))
         {
             let (field, reason) =
-                ("status.conditions".to_owned(), "a node that is not Ready begins as one that is".to_owned());
+                ("status.conditions".to_owned(), "this NotReady node starts the simulation as Ready".to_owned());
             pool.lost.push(Lost { field, reason, spot: node.spot() });
         }
     }

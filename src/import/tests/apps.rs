@@ -20,7 +20,7 @@ fn replicas_are_one_unless_said_and_a_variable_is_told() {
     assert_eq!(of_spec("Deployment", "", "replicas"), text("1"));
     assert_eq!(of_spec("Deployment", "  replicas: 3\n", "replicas"), text("3"));
     let found = imported(&deployment("", "  replicas: ${REPLICAS}\n"));
-    assert!(found.scenario.contains("replicas = 1  # guessed: `spec.replicas` is no number"), "{}", found.scenario);
+    assert!(found.scenario.contains("replicas = 1  # assumed: `spec.replicas` is not a number"), "{}", found.scenario);
 }
 
 #[test]

@@ -148,7 +148,7 @@ fn of_several_clusters_one_is_taken_and_that_is_said() {
     };
     let found = imported(&(one("a") + &one("b")));
     assert_eq!(of(&found, "[[node_pool]]", &["name"]), ["\"a\""]);
-    assert!(found.messages.iter().any(|message| message.text.contains("2 clusters are defined here")));
+    assert!(found.messages.iter().any(|message| message.text.contains("2 clusters are defined in the input")));
 }
 
 #[test]

@@ -79,7 +79,7 @@ fn what_has_to_be_rendered_first_is_named_with_its_command() {
 fn a_mistake_has_its_place_and_none_of_the_text() {
     let error = refused("web.yaml", "apiVersion: v1\nkind: Secret\nstringData:\n\tpassword: hunter2\n");
     assert!(error.starts_with("web.yaml:4:") && error.contains("E0103") && !error.contains("hunter2"), "{error}");
-    assert!(refused("empty.yaml", "# nothing\n---\n").contains("no object of Kubernetes"));
+    assert!(refused("empty.yaml", "# nothing\n---\n").contains("no Kubernetes objects"));
     let error = Files::read(&["none.yaml".into()], &mut std::io::empty()).expect_err("it is not there").to_string();
     assert!(error.contains("none.yaml: error[E0101]"), "{error}");
 }
@@ -99,7 +99,7 @@ fn doubts_are_told_and_the_value_is_read_as_it_was_meant() {
     assert_eq!(value(&found, "[app.web]", "replicas"), Some("3".to_owned()));
     assert!(found.messages.iter().any(|message| message.text.contains("number in quotes")));
     let old = imported(&deployment("", "").replace("apps/v1", "extensions/v1beta1"));
-    assert!(old.messages.iter().any(|message| message.text.contains("served up to 1.15")));
+    assert!(old.messages.iter().any(|message| message.text.contains("not served after Kubernetes 1.15")));
 }
 
 #[test]
