@@ -78,8 +78,12 @@ impl std::error::Error for Unreadable {}
 /// With every line that cannot be read.
 pub fn read(name: &str, text: &str) -> Result<Vec<Line>, Unreadable> {
     if text.trim_start().starts_with('[') {
-        let help = "put each object on a line of its own, as `jq -c '.[]'` does";
-        return Err(Unreadable(vec![Problem::new(name, "it is one JSON array", help)]));
+        let help = "put each JSON object on its own line, for example with `jq -c '.[]'`";
+        return Err(Unreadable(vec![Problem::new(
+            name,
+            "the file is one JSON array, but JSON Lines format is required",
+            help,
+        )]));
     }
     let (mut lines, mut problems) = (Vec::new(), Vec::new());
     for (index, text) in text.lines().enumerate().filter(|(_, text)| !text.trim().is_empty()) {
@@ -90,7 +94,7 @@ pub fn read(name: &str, text: &str) -> Result<Vec<Line>, Unreadable> {
         }
     }
     if lines.is_empty() && problems.is_empty() {
-        problems.push(Problem::new(name, "there is no line in it", "give a file with one JSON object a line"));
+        problems.push(Problem::new(name, "the measurement file is empty", "pass a file with one JSON object per line"));
     }
     if problems.is_empty() { Ok(lines) } else { Err(Unreadable(problems)) }
 }
@@ -100,19 +104,19 @@ fn whole(number: f64) -> Option<u64> {
 }
 
 fn line(place: &str, text: &str) -> Result<Line, Problem> {
-    const FORM: &str = "a line is one JSON object with `experiment`, `params`, `rep`, `loadavg` and `result`";
+    const FORM: &str = "each line must be one JSON object with `experiment`, `params`, `rep`, `loadavg` and `result`";
     let problem = |what: String| Problem::new(place, what, FORM);
-    let value: Value = serde_json::from_str(text).map_err(|error| problem(format!("this is no JSON: {error}")))?;
-    let Value::Object(mut object) = value else { return Err(problem("this is no JSON object".to_owned())) };
+    let value: Value = serde_json::from_str(text).map_err(|error| problem(format!("invalid JSON: {error}")))?;
+    let Value::Object(mut object) = value else { return Err(problem("the line is not a JSON object".to_owned())) };
     let experiment = match object.remove("experiment") {
         Some(Value::String(name)) => name,
-        Some(_) => return Err(problem("`experiment` is no text".to_owned())),
+        Some(_) => return Err(problem("`experiment` must be a string".to_owned())),
         None => return Err(problem("`experiment` is missing".to_owned())),
     };
     let mut params: BTreeMap<String, Value> = match object.remove("params") {
         Some(Value::Object(params)) => params.into_iter().collect(),
         None => BTreeMap::new(),
-        Some(_) => return Err(problem("`params` is no object".to_owned())),
+        Some(_) => return Err(problem("`params` must be a JSON object".to_owned())),
     };
     // What was measured: a parameter as any other.
     params.extend(object.remove("version").filter(|version| !version.is_null()).map(|it| ("version".to_owned(), it)));
@@ -122,15 +126,15 @@ fn line(place: &str, text: &str) -> Result<Line, Problem> {
         Some(rep) => rep
             .as_u64()
             .or_else(|| whole(rep.as_f64()?))
-            .ok_or_else(|| problem("`rep` is no whole number from 0 on".to_owned()))?,
+            .ok_or_else(|| problem("`rep` must be a non-negative integer".to_owned()))?,
     };
     let load = match object.remove("loadavg") {
         None | Some(Value::Null) => None,
-        Some(load) => Some(load.as_f64().ok_or_else(|| problem("`loadavg` is no number".to_owned()))?),
+        Some(load) => Some(load.as_f64().ok_or_else(|| problem("`loadavg` must be a number".to_owned()))?),
     };
     match object.remove("result") {
         Some(Value::Object(result)) => Ok(Line { place: place.to_owned(), experiment, params, rep, load, result }),
-        Some(_) => Err(problem("`result` is no object".to_owned())),
+        Some(_) => Err(problem("`result` must be a JSON object".to_owned())),
         None => Err(problem("`result` is missing".to_owned())),
     }
 }

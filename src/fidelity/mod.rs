@@ -1,4 +1,4 @@
-//! Floor 7: how close the simulator is to a real cluster.
+//! Floor 7: how close the simulator is to real Kubernetes binaries, measured in network namespaces on one host.
 //!
 //! A measured [`Line`] names its [`Experiment`] and what was set for it. Lines with equal parameters are repetitions.
 //! The experiment turns the parameters into a scenario, many seeds of it are simulated, and the same named [rows](row)
@@ -30,7 +30,10 @@ pub use simulate::{Failed, Progress, Work};
 use crate::config::nearest;
 use crate::sim::MODEL_VERSION;
 
-/// The measured files that come with the program: name and text.
+/// The bundled measurement files, as name and contents.
+///
+/// They were recorded with real Kubernetes binaries (1.20.2 and 1.36.2), with every node in a network namespace on one
+/// two-core host. `tests/measured/README.md` describes the setup.
 pub static MEASURED: [(&str, &str); 7] = [
     ("drainone.jsonl", include_str!("../../tests/measured/drainone.jsonl")),
     ("etcdkill.jsonl", include_str!("../../tests/measured/etcdkill.jsonl")),
@@ -113,12 +116,12 @@ impl Refused {
 fn case_of(line: &Line) -> Result<(usize, &'static Experiment, Plan, Rows), Refused> {
     let Some(place) = CATALOG.iter().position(|experiment| experiment.name == line.experiment) else {
         let names: Vec<&str> = CATALOG.iter().map(|experiment| experiment.name).collect();
-        let what = format!("no experiment is called \"{}\"", line.experiment);
+        let what = format!("unknown experiment \"{}\"", line.experiment);
         let problem = |help: String| vec![Problem::new(&line.place, what, help)];
         // A slip of the pen is no experiment of somebody else's: left out, its line would be missed by nobody.
         return Err(match nearest(&line.experiment, names.iter().copied()) {
             Some(meant) => Refused::Wrong(problem(format!("did you mean \"{meant}\"?"))),
-            None => Refused::Unknown(problem(format!("known are {}", names.join(", ")))),
+            None => Refused::Unknown(problem(format!("the available experiments are {}", names.join(", ")))),
         });
     };
     let experiment = CATALOG[place];
@@ -219,20 +222,30 @@ fn told(
         }
         let repetitions = case.lines.iter().map(repetition).collect();
         let setting = Setting { params: case.params.clone(), repetitions, rows };
-        families.last_mut().expect("one was pushed").settings.push(setting);
+        families.last_mut().expect("the experiment's family should have been added above").settings.push(setting);
     }
     let uncovered = judgement.coverage.iter().find(|test| !test.fits).map(|test| {
         let of = test.aspect.map_or("all", row::Aspect::name);
         let (percent, expected) = (test.percent, test.expected);
         let (inside, place) = if test.p_few < test.p_many { (test.near, "in or near") } else { (test.inside, "in") };
-        format!("{inside} of {} values lie {place} the central {percent} % ({of}), expected {expected:.1}", test.of)
+        format!(
+            "coverage test failed ({of}): {inside} of {} measured values are {place} the central {percent}% interval \
+             of the simulated values; expected {expected:.1}",
+            test.of
+        )
     });
     let elsewhere = public_cases.iter().find(|case| !case.fits);
-    let elsewhere = elsewhere.map(|case| format!("public case {}: {}", case.name, case.simulated));
+    let elsewhere = elsewhere.map(|case| {
+        format!("public case {} does not match its source; simulated result: {}", case.name, case.simulated)
+    });
     // Where nothing was judged, nothing is known to fit.
     let unjudged = (totals.judged == 0).then(|| {
-        let busy = if totals.not_judged > 0 { "the measuring machine was busy" } else { "parameters were set by them" };
-        format!("no row was judged: {busy}")
+        let busy = if totals.not_judged > 0 {
+            "the measurement host was overloaded"
+        } else {
+            "every row was used to calibrate a model parameter"
+        };
+        format!("no measurement could be tested: {busy}")
     });
     let fits = totals.judged > 0 && totals.off + totals.too_wide == 0 && uncovered.is_none() && elsewhere.is_none();
     Fidelity {
@@ -255,8 +268,8 @@ fn repetition(line: &Line) -> Repetition {
 /// The worse of what was worst so far and this row: the smallest p-value first, then what is too wide.
 fn worse(worst: Option<(f64, String)>, case: &Case, row: &Figure) -> Option<(f64, String)> {
     let (rank, what) = match row.verdict {
-        Verdict::Off => (row.p.unwrap_or(1.0), "is elsewhere than measured"),
-        Verdict::TooWide => (2.0, "is wider than the thing itself allows"),
+        Verdict::Off => (row.p.unwrap_or(1.0), "differs significantly between simulation and measurement"),
+        Verdict::TooWide => (2.0, "varies too widely in the simulation compared with the measurement"),
         Verdict::Fits | Verdict::NotJudged | Verdict::Fitted => return worst,
     };
     match worst {

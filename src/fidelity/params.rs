@@ -33,7 +33,7 @@ impl<'l> Params<'l> {
         let Some(value) = self.get(key) else { return default };
         let found = value.as_u64().or_else(|| value.as_f64().and_then(whole)).filter(|n| (least..=most).contains(n));
         found.unwrap_or_else(|| {
-            self.refuse(key, value, format!("give a whole number from {least} to {most}"));
+            self.refuse(key, value, format!("use an integer from {least} to {most}"));
             default
         })
     }
@@ -45,7 +45,7 @@ impl<'l> Params<'l> {
         match value.as_f64().filter(|secs| (0.0..=DAY).contains(secs)) {
             Some(secs) => Span::nanos((secs * 1e9).round() as u64),
             None => {
-                self.refuse(key, value, "give seconds from 0 to 86400".to_owned());
+                self.refuse(key, value, "use a number of seconds from 0 to 86400".to_owned());
                 default
             }
         }
@@ -55,7 +55,7 @@ impl<'l> Params<'l> {
     pub fn flag(&self, key: &'static str, default: bool) -> bool {
         let Some(value) = self.get(key) else { return default };
         value.as_bool().unwrap_or_else(|| {
-            self.refuse(key, value, "give true or false".to_owned());
+            self.refuse(key, value, "use true or false".to_owned());
             default
         })
     }
@@ -66,7 +66,7 @@ impl<'l> Params<'l> {
         let found = value.as_str().and_then(|given| words.iter().find(|word| **word == given));
         found.copied().unwrap_or_else(|| {
             let quoted: Vec<String> = words.iter().map(|word| format!("\"{word}\"")).collect();
-            self.refuse(key, value, format!("give {}", quoted.join(" or ")));
+            self.refuse(key, value, format!("use {}", quoted.join(" or ")));
             words[0]
         })
     }
@@ -75,7 +75,7 @@ impl<'l> Params<'l> {
     pub fn text(&self, key: &'static str) -> &'l str {
         let Some(value) = self.get(key) else { return "" };
         value.as_str().unwrap_or_else(|| {
-            self.refuse(key, value, "give a text".to_owned());
+            self.refuse(key, value, "use a string".to_owned());
             ""
         })
     }
@@ -103,8 +103,11 @@ impl<'l> Params<'l> {
         let told = |key: &String| {
             let help = match nearest(key, known.iter().copied()) {
                 Some(meant) => format!("did you mean `{meant}`?"),
-                None if known.is_empty() => "it has no parameters".to_owned(),
-                None => format!("it has {}", known.iter().copied().collect::<Vec<_>>().join(", ")),
+                None if known.is_empty() => "this experiment takes no parameters".to_owned(),
+                None => format!(
+                    "the parameters of this experiment are {}",
+                    known.iter().copied().collect::<Vec<_>>().join(", ")
+                ),
             };
             Problem::new(self.place, format!("the experiment has no parameter `{key}`"), help)
         };
@@ -133,7 +136,15 @@ pub fn told(params: &BTreeMap<String, Value>) -> String {
         Some(text) if !text.is_empty() => format!("{key} {text}"),
         Some(_) | None => format!("{key} {value}"),
     };
-    params.iter().map(one).collect::<Vec<_>>().join(", ")
+    params.iter().map(one).collect::<Vec<_>>().join(SEPARATOR)
+}
+
+/// Separates the parameters in the output of [`told`].
+const SEPARATOR: &str = ", ";
+
+/// Returns the value of parameter `key` from a line that [`told`] formatted.
+pub(super) fn value_in<'t>(line: &'t str, key: &str) -> Option<&'t str> {
+    line.split(SEPARATOR).find_map(|part| part.strip_prefix(key)?.strip_prefix(' '))
 }
 
 #[cfg(test)]
@@ -158,10 +169,10 @@ mod tests {
         assert_eq!(
             told,
             [
-                "the parameter `replicas` cannot be 0; give a whole number from 1 to 100",
-                "the parameter `mode` cannot be \"gentle\"; give \"abrupt\" or \"graceful\"",
-                "the parameter `secs` cannot be -1; give seconds from 0 to 86400",
-                "the parameter `keepalive` cannot be 1; give true or false",
+                "the parameter `replicas` cannot be 0; use an integer from 1 to 100",
+                "the parameter `mode` cannot be \"gentle\"; use \"abrupt\" or \"graceful\"",
+                "the parameter `secs` cannot be -1; use a number of seconds from 0 to 86400",
+                "the parameter `keepalive` cannot be 1; use true or false",
                 "the experiment has no parameter `repliccas`; did you mean `replicas`?",
             ]
         );
@@ -175,5 +186,12 @@ mod tests {
         assert_eq!((params.count("rps", 1, (1, 1000)), params.span("secs", Span::ZERO)), (200, Span::millis(500)));
         assert!(params.finish().is_ok());
         assert_eq!(told(&line.params), "prestop null, rps 200.0, secs 0.5");
+    }
+
+    #[test]
+    fn a_parameter_can_be_read_back_from_the_formatted_line() {
+        let formatted = told(&line(r#"{"etcd": "3.5.30", "version": "1.36.2"}"#).params);
+        assert_eq!(value_in(&formatted, "version"), Some("1.36.2"));
+        assert_eq!(value_in(&formatted, "ver"), None);
     }
 }

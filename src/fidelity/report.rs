@@ -83,7 +83,7 @@ pub struct Setting {
 impl Setting {
     /// Kubernetes of the cluster that was measured: lines that name none are of the first one.
     pub fn version(&self) -> &str {
-        self.params.split(", ").find_map(|part| part.strip_prefix("version ")).unwrap_or("1.20.2")
+        super::params::value_in(&self.params, "version").unwrap_or("1.20.2")
     }
 }
 

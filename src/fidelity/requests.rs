@@ -19,6 +19,9 @@ use crate::observe::trace::{Record, Trace};
 use crate::sim::Outcome;
 use crate::world::messages::fact::{Fact, Loss};
 
+/// Name of the row that counts successful requests.
+const OK_ROW: &str = "ok";
+
 /// Kinds of loss that a client can tell apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
@@ -110,7 +113,7 @@ pub(super) fn without_leftovers(line: &Line, rows: &mut Rows) {
     let says = |key: &str| line.params.contains_key(key);
     let opens = line.params.get("keepalive") == Some(&Value::Bool(false));
     if opens && says("version") && !says("ctflush") {
-        rows.0.retain(|row| row.name != "ok" && !row.name.ends_with("black hole"));
+        rows.0.retain(|row| row.name != OK_ROW && !row.name.ends_with(Kind::BlackHole.name()));
     }
 }
 
@@ -139,7 +142,7 @@ fn sent(record: &Record, since: Time, count: u64) -> (f64, f64) {
 }
 
 fn told(ok: u64, lost: &BTreeMap<Kind, Lost>, rows: &mut Rows) {
-    rows.count(Aspect::Requests, "ok", ok);
+    rows.count(Aspect::Requests, OK_ROW, ok);
     let of = |kind: Kind| lost.get(&kind).copied().unwrap_or_default();
     for kind in Kind::ALL.into_iter().filter(|kind| *kind != Kind::Other || of(*kind).count > 0) {
         rows.count(Aspect::Requests, kind.name(), of(kind).count);

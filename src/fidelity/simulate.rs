@@ -35,7 +35,7 @@ pub struct Work<'w> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Failed {
     /// A case's parameters make no scenario.
-    #[error("{place}: these parameters make no scenario:\n{why}")]
+    #[error("{place}: cannot build a valid scenario from these experiment parameters:\n{why}")]
     NoScenario {
         /// File and line of the first repetition.
         place: String,
@@ -53,10 +53,10 @@ pub enum Failed {
         seed: u64,
     },
     /// The operating system gives no threads.
-    #[error("no threads: {0}")]
+    #[error("cannot start worker threads: {0}")]
     Threads(String),
     /// [`Work::stop`] was set.
-    #[error("stopped before all runs were done")]
+    #[error("interrupted before all simulation runs finished")]
     Stopped,
 }
 

@@ -99,7 +99,11 @@ fn budget(params: &Params<'_>) -> Option<String> {
     };
     let number = amount.strip_suffix('%').unwrap_or(amount);
     if key.is_empty() || number.parse::<u16>().is_err() {
-        params.refuse_text("pdb", text, "give \"minAvailable:N\" or \"maxUnavailable:N\", N a number or a percentage");
+        params.refuse_text(
+            "pdb",
+            text,
+            "use \"minAvailable:N\" or \"maxUnavailable:N\", where N is a number or a percentage",
+        );
         return None;
     }
     let quote = if number == amount { "" } else { "\"" };

@@ -13,15 +13,15 @@ use crate::sim::Finished;
 /// See its fields.
 pub static EXPERIMENT: Experiment = Experiment {
     name: "drainone",
-    about: "Cordon and eviction of all pods of one worker.",
-    details: "A drain is over when the last of its pods is gone from the API, looked at once a second.",
+    about: "Cordon one worker node and evict all of its pods.",
+    details: "A drain ends when its last pod has been removed from the API, which is polled once per second.",
     plan,
     results: &["load", "drain", "pods"],
     measured,
     simulated,
     fitted: &[
-        ("first deletion", "strategy.command_time of scenarios/measured"),
-        ("last deletion", "strategy.retry_time of scenarios/measured"),
+        ("first deletion", "strategy.command_time in scenarios/measured"),
+        ("last deletion", "strategy.retry_time in scenarios/measured"),
     ],
     fitted_on_1_36: &[],
 };
@@ -40,7 +40,7 @@ fn plan(params: &Params<'_>, line: &Line) -> Plan {
         node => match node.strip_prefix('w').filter(|number| number.parse::<u8>().is_ok()) {
             Some(number) => format!("workers-{number}"),
             None => {
-                params.refuse_text("node", node, "give \"auto\" or a worker such as \"w1\"");
+                params.refuse_text("node", node, "use \"auto\" or a worker node name such as \"w1\"");
                 "busiest".to_owned()
             }
         },

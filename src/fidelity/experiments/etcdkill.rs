@@ -15,16 +15,17 @@ use crate::world::messages::fact::Fact;
 /// See its fields.
 pub static EXPERIMENT: Experiment = Experiment {
     name: "etcdkill",
-    about: "The etcd leader is killed or stopped; puts to each survivor.",
-    details: "Both survivors' figures say the same, so a repetition has one value: the longer gap, the mean number of \
-              failed and slow puts, the first and last failed put of either. API servers do not run: their open watches \
-              would hold a leader that is asked to go for 7 s, and the measured hand-overs were immediate. The measuring \
-              script sleeps 20 ms between two puts and needs some time more, which is read off the failed puts.",
+    about: "Kill or stop the etcd leader while writing to the other members.",
+    details: "The two surviving members report nearly the same figures, so each repetition yields one value per row: \
+         the longer gap between successful puts, the mean number of failed and slow puts, and the first and last \
+         failed put on either member. No API servers run in the simulation, because their open watches would delay the \
+         leader's graceful shutdown by 7 s, and the measured leadership transfers were immediate. The measurement \
+         script sleeps 20 ms between puts; its additional overhead is calibrated from the number of failed puts.",
     plan,
     results: &["members"],
     measured,
     simulated,
-    fitted: &[("puts failed", "pace of the measuring script: `probe.puts.overhead`")],
+    fitted: &[("puts failed", "`probe.puts.overhead`, the measurement script's overhead per put")],
     fitted_on_1_36: &[],
 };
 

@@ -12,8 +12,8 @@ use crate::world::messages::fact::Fact;
 /// See its fields.
 pub static EXPERIMENT: Experiment = Experiment {
     name: "leasekill",
-    about: "The leader of the controller managers or schedulers ends.",
-    details: "The fail-over ends when another holds the lease.",
+    about: "Terminate the leading kube-controller-manager or kube-scheduler.",
+    details: "Failover ends when another instance acquires the Lease.",
     plan,
     results: &["failover_secs"],
     measured,

@@ -16,15 +16,16 @@ use crate::world::messages::fact::Fact;
 /// See its fields.
 pub static EXPERIMENT: Experiment = Experiment {
     name: "masters",
-    about: "Masters in turn: all four processes stopped, down, started.",
-    details: "A failed write belongs to the master whose turn it was when it was sent. `waitexit`: so long the script waits \
-              for processes to exit, before it kills them; `staged`: it stops etcd only then. The measuring script sleeps 50 ms \
-              between two writes and needs some time more for each, which is read off the writes sent.",
+    about: "Restart the components of each control-plane node, one node at a time.",
+    details: "Each failed API write is attributed to the control-plane node that was being restarted when the write \
+         was sent. `waitexit` is how long the script waits for processes to exit before it kills them. With `staged`, \
+         the script stops etcd only after that wait. The measurement script sleeps 50 ms between writes; its \
+         additional overhead is calibrated from the number of writes sent.",
     plan,
     results: &["load", "api_sent", "api_failed", "api_slow", "api_bad", "etcd_leader_at_start", "exits"],
     measured,
     simulated,
-    fitted: &[("API writes sent", "pace of the measuring script: `probe.writes.overhead`")],
+    fitted: &[("API writes sent", "`probe.writes.overhead`, the measurement script's overhead per write")],
     fitted_on_1_36: &[],
 };
 

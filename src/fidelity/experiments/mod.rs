@@ -80,19 +80,21 @@ pub(super) fn misnamed(experiment: &Experiment, line: &Line) -> Option<Problem> 
     let (given, missing): (Vec<&str>, Vec<&str>) = known.iter().partition(|key| line.result.contains_key(**key));
     for key in line.result.keys().filter(|key| !known.contains(&key.as_str())) {
         if let Some(meant) = nearest(key, missing.iter().copied()) {
-            let what = format!("no result of {} is called `{key}`", experiment.name);
+            let what = format!("unknown key `{key}` in the `result` of experiment {}", experiment.name);
             return Some(Problem::new(&line.place, what, format!("did you mean `{meant}`?")));
         }
     }
-    let what = format!("`result` has nothing that can be compared with {}", experiment.name);
-    given.is_empty().then(|| Problem::new(&line.place, what, format!("give one of {}", known.join(", "))))
+    let what = format!("`result` contains none of the keys that experiment {} compares", experiment.name);
+    given
+        .is_empty()
+        .then(|| Problem::new(&line.place, what, format!("include at least one of these keys: {}", known.join(", "))))
 }
 
 /// A part of a measured result, read into its type; `None` where it is not there or null.
 fn part<T: serde::de::DeserializeOwned>(line: &Line, key: &str) -> Result<Option<T>, Problem> {
     let Some(value) = line.result.get(key).filter(|value| !value.is_null()) else { return Ok(None) };
     serde_json::from_value(value.clone()).map(Some).map_err(|error| {
-        let help = "tests/measured/README.md describes its form";
+        let help = "see tests/measured/README.md for the expected format";
         Problem::new(&line.place, format!("`result.{key}` cannot be read: {error}"), help)
     })
 }

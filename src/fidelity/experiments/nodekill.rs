@@ -14,8 +14,8 @@ use crate::world::store::{Endpoint, NodeReady};
 /// See its fields.
 pub static EXPERIMENT: Experiment = Experiment {
     name: "nodekill",
-    about: "The link of a worker goes down; its pods run on.",
-    details: "The node's pods leave the slices when the node's Ready condition is unknown.",
+    about: "Disconnect a worker node from the network while its pods keep running.",
+    details: "The node's pods are removed from EndpointSlices when its Ready condition becomes Unknown.",
     plan,
     results: &["load", "notready", "endpoints", "endpoints_first_change", "first_eviction"],
     measured,

@@ -12,24 +12,24 @@ use crate::sim::Finished;
 /// See its fields.
 pub static EXPERIMENT: Experiment = Experiment {
     name: "rollout",
-    about: "A rolling restart of the Deployment.",
-    details: "The rollout is complete when the last old pod is marked for deletion and the last new one is Ready; the \
-              Deployment's own status says so a moment later.",
+    about: "Perform a rolling restart of the Deployment.",
+    details: "The rollout counts as complete when the last old pod is marked for deletion and the last new pod is \
+         Ready. The Deployment's status reports completion slightly later.",
     plan,
     results: &["load", "rollout_secs", "all_gone_secs", "pods"],
     measured,
     simulated,
     fitted: &[
-        ("scheduled to ready (mid)", "cluster.timings.sandbox and container_start of scenarios/measured"),
-        ("scheduled to ready (max)", "cluster.timings.sandbox and container_start of scenarios/measured"),
-        ("deleted to scheduled (mid)", "cluster.etcd.fsync_busy of scenarios/measured"),
-        ("deleted to scheduled (max)", "cluster.etcd.fsync_busy of scenarios/measured"),
-        ("first pod scheduled", "cluster.timings.watch and reconcile of scenarios/measured"),
-        ("cut", "app.web.latency_busy of scenarios/measured"),
+        ("scheduled to ready (mid)", "cluster.timings.sandbox and container_start in scenarios/measured"),
+        ("scheduled to ready (max)", "cluster.timings.sandbox and container_start in scenarios/measured"),
+        ("deleted to scheduled (mid)", "cluster.etcd.fsync_busy in scenarios/measured"),
+        ("deleted to scheduled (max)", "cluster.etcd.fsync_busy in scenarios/measured"),
+        ("first pod scheduled", "cluster.timings.watch and reconcile in scenarios/measured"),
+        ("cut", "app.web.latency_busy in scenarios/measured"),
     ],
     fitted_on_1_36: &[
-        ("deleted to unready (mid)", "cluster.timings.sandbox_removal of 1.36.2"),
-        ("deleted to unready (max)", "cluster.timings.sandbox_removal of 1.36.2"),
+        ("deleted to unready (mid)", "cluster.timings.sandbox_removal for Kubernetes 1.36.2"),
+        ("deleted to unready (max)", "cluster.timings.sandbox_removal for Kubernetes 1.36.2"),
     ],
 };
 

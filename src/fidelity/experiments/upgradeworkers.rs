@@ -15,19 +15,20 @@ use crate::sim::Finished;
 /// See its fields.
 pub static EXPERIMENT: Experiment = Experiment {
     name: "upgradeworkers",
-    about: "Workers in turn: drain, stop, start, Ready, uncordon.",
-    details: "Rows of a worker begin with its name. A drain's rows as in drainone.",
+    about: "Drain, restart and uncordon each worker node, one at a time.",
+    details: "Rows about one worker node start with its name. Drain rows have the same meaning as in the drainone \
+         experiment.",
     plan,
     results: &["load", "secs", "steps", "pods"],
     measured,
     simulated,
     fitted: &[
-        ("scheduled to ready (mid)", "cluster.timings.kubelet_start of scenarios/measured"),
-        ("scheduled to ready (max)", "cluster.timings.kubelet_start of scenarios/measured"),
+        ("scheduled to ready (mid)", "cluster.timings.kubelet_start in scenarios/measured"),
+        ("scheduled to ready (max)", "cluster.timings.kubelet_start in scenarios/measured"),
     ],
     fitted_on_1_36: &[
-        ("deleted to unready (mid)", "cluster.timings.sandbox_removal of 1.36.2"),
-        ("deleted to unready (max)", "cluster.timings.sandbox_removal of 1.36.2"),
+        ("deleted to unready (mid)", "cluster.timings.sandbox_removal for Kubernetes 1.36.2"),
+        ("deleted to unready (max)", "cluster.timings.sandbox_removal for Kubernetes 1.36.2"),
     ],
 };
 

@@ -15,10 +15,12 @@ const CUT: f64 = 40.0;
 /// With a renew deadline that outlasts the cut.
 pub(super) static LONG_LEASE: PublicCase = PublicCase {
     name: "etcd-cut-long-lease",
-    about: "API servers lose etcd for 40 s, renew deadline 107 s, grace 40 s against 50 s",
-    expected: "nodes flap NotReady at 40 s, none at 50 s",
+    about: "The API servers cannot reach etcd for 40 s; the leader election renew deadline is 107 s and the node \
+         monitor grace period is 40 s or 50 s",
+    expected: "after a 40 s etcd outage, nodes briefly become NotReady with a 40 s node monitor grace period, but not \
+         with 50 s",
     source: "kubernetes issue 121793, kubernetes PR 126287, openshift/ibm-roks-toolkit PR 1021",
-    assumed: "six workers",
+    assumed: "the cluster has six worker nodes",
     scenario: SCENARIO,
     variants: &[
         Variant { name: "grace 40 s", overrides: &[] },
@@ -32,9 +34,12 @@ pub(super) static LONG_LEASE: PublicCase = PublicCase {
 /// With default leases.
 pub(super) static DEFAULT_LEASE: PublicCase = PublicCase {
     name: "etcd-cut-default-lease",
-    about: "The same cut with default leases (15, 10 and 2 s) and a grace of 40 s",
-    expected: "the controller manager exits within the cut and no node flaps: its successor gives each a full grace",
-    source: "kubernetes pkg/controller/nodelifecycle (a new leader's probe times), client-go tools/leaderelection",
+    about: "The API servers cannot reach etcd for 40 s, with default leader election timings (15, 10 and 2 s) and a 40 \
+         s node monitor grace period",
+    expected: "kube-controller-manager exits during a 40 s etcd outage and no node becomes NotReady, because the new \
+         leader gives each node a full grace period",
+    source: "kubernetes pkg/controller/nodelifecycle (a new leader resets the probe times), client-go \
+         tools/leaderelection",
     variants: &[Variant {
         name: "default leases",
         overrides: &[
@@ -50,8 +55,10 @@ pub(super) static DEFAULT_LEASE: PublicCase = PublicCase {
 /// The clients behind the load balancer lose the servers.
 pub(super) static CLIENTS_ONLY: PublicCase = PublicCase {
     name: "client-cut",
-    about: "Only kubelets and the other clients behind the load balancer lose the API servers for 40 s, default leases, grace 40 s",
-    expected: "the controller manager leads on and finds nodes silent: they flap",
+    about: "Only the kubelets and other clients behind the load balancer lose access to the API servers for 40 s, with \
+         default leader election timings and a 40 s node monitor grace period",
+    expected: "when kubelets cannot reach the API servers for 40 s, kube-controller-manager remains the leader and \
+         briefly marks their nodes NotReady",
     source: "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go; kubernetes PR 126287",
     variants: &[Variant {
         name: "clients",
@@ -82,7 +89,7 @@ fn figures(finished: &Finished) -> Vec<f64> {
 fn flapped(sample: &Sample) -> String {
     let (least, most) = sample.range(0);
     format!(
-        "{}: {least:.0} to {most:.0} nodes flap, in {} of {} runs",
+        "{}: {least:.0} to {most:.0} nodes become NotReady ({} of {} runs affected)",
         sample.variant,
         sample.above(0, 0.0),
         sample.runs.len()
@@ -94,7 +101,8 @@ fn judge_long(samples: &[Sample]) -> Judged {
     Judged {
         simulated: format!("{}; {}", flapped(short), flapped(long)),
         fits: short.above(0, 0.0) == short.runs.len() && !short.runs.is_empty() && long.all_within(0, 0.0, 0.0),
-        why: "nodes flap in every run at 40 s, in none at 50 s".to_owned(),
+        why: "nodes become NotReady in every run with a 40 s node monitor grace period, and in no run with 50 s"
+            .to_owned(),
     }
 }
 
@@ -102,9 +110,14 @@ fn judge_default(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     let (soonest, latest) = sample.range(1);
     Judged {
-        simulated: format!("{}; the leader exits after {soonest:.1} to {latest:.1} s", flapped(sample)),
+        simulated: format!(
+            "{}; the kube-controller-manager leader exits after {soonest:.1} to {latest:.1} s",
+            flapped(sample)
+        ),
         fits: sample.all_within(0, 0.0, 0.0) && sample.all_within(1, 1.0, CUT),
-        why: "in every run the leader exits within the cut, and no node flaps".to_owned(),
+        why: "in every run, the kube-controller-manager leader exits during the etcd outage and no node becomes \
+             NotReady"
+            .to_owned(),
     }
 }
 
@@ -112,8 +125,16 @@ fn judge_clients(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     let stays = sample.sorted(1).is_empty();
     Judged {
-        simulated: format!("{}; {}", flapped(sample), if stays { "the leader stays" } else { "the leader exits" }),
+        simulated: format!(
+            "{}; {}",
+            flapped(sample),
+            if stays {
+                "kube-controller-manager remains the leader"
+            } else {
+                "the kube-controller-manager leader exits"
+            }
+        ),
         fits: sample.above(0, 0.0) == sample.runs.len() && !sample.runs.is_empty() && stays,
-        why: "in every run the leader stays, and nodes flap".to_owned(),
+        why: "in every run, kube-controller-manager remains the leader and some nodes become NotReady".to_owned(),
     }
 }

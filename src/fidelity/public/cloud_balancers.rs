@@ -11,10 +11,10 @@ const LOCAL: (&str, &str) =
 /// Application load balancer of AWS.
 pub(super) static ALB: PublicCase = PublicCase {
     name: "alb-restart",
-    about: "A rolling restart behind an application load balancer of AWS, hooks of 5 and 25 s",
-    expected: "requests fail with a hook of 5 s, and none with one of 25 s",
+    about: "A rolling restart behind an AWS Application Load Balancer, with a preStop hook of 5 s or 25 s",
+    expected: "behind an AWS ALB, a rolling restart drops requests with a 5 s preStop hook, but not with a 25 s hook",
     source: "kubernetes-sigs/aws-load-balancer-controller issue 1064",
-    assumed: "two replicas, 20 requests a second",
+    assumed: "two replicas serve 20 requests per second",
     scenario: RESTART,
     variants: &[
         Variant { name: "5 s", overrides: &[] },
@@ -28,10 +28,10 @@ pub(super) static ALB: PublicCase = PublicCase {
 /// Network load balancer of AWS.
 pub(super) static NLB: PublicCase = PublicCase {
     name: "nlb-restart",
-    about: "A rolling restart behind a network load balancer of AWS, hooks of 60 and 150 s",
-    expected: "deregistration takes two minutes, and so must the hook",
+    about: "A rolling restart behind an AWS Network Load Balancer, with a preStop hook of 60 s or 150 s",
+    expected: "an AWS NLB takes two minutes to deregister a target, so the preStop hook must last at least that long",
     source: "kubernetes-sigs/aws-load-balancer-controller issue 2366",
-    assumed: "two replicas with readiness gates, 20 requests a second",
+    assumed: "two replicas with readiness gates serve 20 requests per second",
     scenario: RESTART,
     variants: &[
         Variant { name: "60 s", overrides: &[NLB_IP, "app.web.pre_stop=\"60s\""] },
@@ -46,10 +46,11 @@ const NLB_IP: &str = "app.web.load_balancer={ preset = \"nlb-ip\", readiness_gat
 /// Application load balancer of Google.
 pub(super) static GOOGLE_HTTP: PublicCase = PublicCase {
     name: "google-http-restart",
-    about: "The only replica behind an Ingress of GKE is replaced, its successor Ready before it is a healthy endpoint",
-    expected: "502 for usually 15 to 20 s",
+    about: "The only replica behind a GKE Ingress is replaced, and the replacement pod becomes Ready before the load \
+         balancer considers it healthy",
+    expected: "a GKE Ingress typically returns HTTP 502 for 15 to 20 s when its only backend pod is replaced",
     source: "kubernetes/ingress-gce issue 1718",
-    assumed: "the readiness gate opens at once, as the issue tells of it",
+    assumed: "the readiness gate passes immediately, as the issue describes",
     scenario: RESTART,
     variants: &[Variant {
         name: "plain",
@@ -60,17 +61,19 @@ pub(super) static GOOGLE_HTTP: PublicCase = PublicCase {
     }],
     seeds: 10,
     figures,
-    judge: |samples| about(&samples[0], OUTAGE, (15.0, 20.0), "of 502"),
+    judge: |samples| about(&samples[0], OUTAGE, (15.0, 20.0), "of HTTP 502 responses"),
 };
 
 /// Passthrough network load balancer of Google.
 pub(super) static GOOGLE: PublicCase = PublicCase {
     name: "google-local",
-    about: "One of two nodes with pods loses its own behind a network load balancer of Google, policy Local",
-    expected: "connections fail from 3 s to at least 20 s after the pod's deletion",
-    source: "kubernetes/ingress-nginx issue 6281; kubernetes/ingress-gce pull request 1828, before which checks came \
-             three times 8 s apart",
-    assumed: "the other replica serves on, and the new pod is not Ready meanwhile",
+    about: "One of two nodes loses its only backend pod behind a Google Cloud passthrough Network Load Balancer, with \
+         externalTrafficPolicy: Local",
+    expected: "on GKE with externalTrafficPolicy: Local, connections fail from 3 s until at least 20 s after a pod is \
+         deleted",
+    source: "kubernetes/ingress-nginx issue 6281; kubernetes/ingress-gce pull request 1828 (before that change, \
+         marking a node unhealthy took three health checks, 8 s apart)",
+    assumed: "the other replica keeps serving, and the replacement pod does not become Ready during this time",
     scenario: LOCAL,
     variants: &[Variant {
         name: "2020",
@@ -80,16 +83,17 @@ pub(super) static GOOGLE: PublicCase = PublicCase {
     }],
     seeds: 10,
     figures,
-    judge: |samples| about(&samples[0], EXPOSED, (17.0, 17.0), "of failures"),
+    judge: |samples| about(&samples[0], EXPOSED, (17.0, 17.0), "of connection failures"),
 };
 
 /// Standard load balancer of Azure.
 pub(super) static AZURE: PublicCase = PublicCase {
     name: "azure-local",
-    about: "All workers drained in turn behind a standard load balancer of Azure, policy Local",
-    expected: "13 s of failing requests in an upgrade",
+    about: "All worker nodes are drained one at a time behind an Azure Standard Load Balancer, with \
+         externalTrafficPolicy: Local",
+    expected: "on Azure with externalTrafficPolicy: Local, requests fail for 13 s during an upgrade",
     source: "kubernetes issue 108112",
-    assumed: "three workers, two replicas; a pod moves as often as its node has its turn",
+    assumed: "three worker nodes and two replicas; a pod is rescheduled each time its node is drained",
     scenario: LOCAL,
     variants: &[Variant {
         name: "plain",
@@ -104,7 +108,7 @@ pub(super) static AZURE: PublicCase = PublicCase {
     }],
     seeds: 10,
     figures,
-    judge: |samples| about(&samples[0], MISSED, (13.0, 13.0), "of requests"),
+    judge: |samples| about(&samples[0], MISSED, (13.0, 13.0), "of failed requests"),
 };
 
 const LOST: usize = 0;
@@ -125,7 +129,7 @@ fn long_enough(samples: &[Sample]) -> Judged {
     let (short, long) = (&samples[0], &samples[1]);
     Judged {
         simulated: format!(
-            "{}: {:.0} lost (median), for {:.0} s; {}: {:.0} lost in all",
+            "{} preStop hook: {:.0} requests lost over {:.0} s (medians); {} hook: {:.0} lost across all runs",
             short.variant,
             short.median(LOST),
             short.median(EXPOSED),
@@ -133,7 +137,7 @@ fn long_enough(samples: &[Sample]) -> Judged {
             long.total(LOST)
         ),
         fits: short.above(LOST, 0.0) == short.runs.len() && long.total(LOST) == 0.0,
-        why: "the shorter hook loses requests in every run, the longer one none".to_owned(),
+        why: "every run loses requests with the shorter preStop hook, and no run does with the longer hook".to_owned(),
     }
 }
 
@@ -143,7 +147,9 @@ fn about(sample: &Sample, figure: usize, (least, most): (f64, f64), what: &str) 
     Judged {
         simulated: format!("{median:.0} s {what} (median)"),
         fits: (least / 2.0..=most * 2.0).contains(&median),
-        why: format!("{least:.0} to {most:.0} s, within a factor of two"),
+        why: format!(
+            "the simulated median duration is within a factor of two of the reported {least:.0} to {most:.0} s"
+        ),
     }
 }
 

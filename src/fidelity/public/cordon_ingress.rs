@@ -14,12 +14,13 @@ const MARGIN: f64 = 1.0;
 /// See the file.
 pub(super) static CASE: PublicCase = PublicCase {
     name: "cordon-ingress",
-    about: "All ingress nodes cordoned, pods left alone, users outside behind a load balancer, 1.18 against 1.19",
-    expected: "up to 1.18 every request fails from the last cordon on, for as long as the operator takes (39 min); \
-               from 1.19 none",
+    about: "All ingress nodes are cordoned but not drained while external clients connect through a load balancer, on \
+         Kubernetes 1.18 and 1.19",
+    expected: "up to Kubernetes 1.18, cordoning all ingress nodes makes every request fail until an operator \
+         intervenes (39 min in the report); from 1.19, no request fails",
     source: "kubernetes issue 65013; kubernetes 1.18 pkg/controller/service/controller.go; CHANGELOG-1.19",
-    assumed: "three nodes and a classic ELB; `from the last cordon on` includes up to 100 s until the service \
-              controller's next node sync",
+    assumed: "three nodes behind a Classic ELB; failures may start up to 100 s after the last cordon, at the service \
+         controller's next node sync",
     scenario: ("public/cordon-ingress.toml", include_str!("../../../scenarios/public/cordon-ingress.toml")),
     variants: &[
         Variant { name: "1.18", overrides: &[] },
@@ -51,8 +52,8 @@ fn judge(samples: &[Sample]) -> Judged {
     let whole = pairs.fold(true, |whole, (left, outage)| whole && outage >= left - MARGIN);
     Judged {
         simulated: format!(
-            "1.18: all lost from {soonest:.0} to {latest:.0} s after the last cordon, for {:.1} min (median); \
-             1.19: {:.0} lost",
+            "1.18: all requests fail, starting {soonest:.0} to {latest:.0} s after the last cordon and lasting {:.1} \
+             min (median); 1.19: {:.0} requests lost",
             old.median(2) / 60.0,
             new.total(3)
         ),
@@ -60,6 +61,9 @@ fn judge(samples: &[Sample]) -> Judged {
             && whole
             && old.above(3, 0.0) == old.runs.len()
             && new.runs.iter().all(|run| run[3] == 0.0),
-        why: format!("1.18: first loss 0 to {LATEST:.0} s after the last cordon, none served after; 1.19: none lost"),
+        why: format!(
+            "on 1.18, requests start failing within {LATEST:.0} s of the last cordon and none succeeds afterwards; \
+             on 1.19, no request is lost"
+        ),
     }
 }

@@ -12,11 +12,13 @@ const WORKERS: f64 = 3.0;
 /// See the file.
 pub(super) static CASE: PublicCase = PublicCase {
     name: "drain-deadlock",
-    about: "Three workers cordoned together and drained, two apps of two replicas with minAvailable 1",
-    expected: "a deadlock with all nodes cordoned, found as a stall that names the budget, no endless run",
+    about: "Three worker nodes are cordoned at once and drained; two workloads each have two replicas and a \
+         PodDisruptionBudget with minAvailable: 1",
+    expected: "the drain deadlocks with all nodes cordoned; rollproof must end the run and report a stall caused by \
+         the PodDisruptionBudget",
     source: "kube-hetzner/terraform-hcloud-kube-hetzner issue 1507",
-    assumed: "size and apps; one kubectl drain of all nodes, which cordons them together and evicts node after node, \
-              where the source's jobs evicted on all at the same time",
+    assumed: "the cluster size and the workloads; one `kubectl drain` cordons all nodes at once and evicts pods node \
+         by node, whereas the jobs in the source evicted pods from all nodes concurrently",
     scenario: ("public/drain-deadlock.toml", include_str!("../../../scenarios/public/drain-deadlock.toml")),
     variants: PLAIN,
     seeds: 10,
@@ -34,7 +36,7 @@ fn figures(finished: &Finished) -> Vec<f64> {
         .count();
     vec![
         flag(upgrade.result == UpgradeResult::Stalled),
-        flag(upgrade.blocker.as_ref().is_some_and(|blocker| blocker.starts_with("budget "))),
+        flag(upgrade.is_blocked_by_pdb()),
         cordons as f64,
         finished.outcome.sim_seconds / 60.0,
     ]
@@ -46,14 +48,14 @@ fn judge(samples: &[Sample]) -> Judged {
     let (soonest, latest) = sample.range(3);
     Judged {
         simulated: format!(
-            "{:.0} of {} runs stalled, {:.0} with a budget as the blocker, {:.0} nodes cordoned (median), ended after \
-             {soonest:.0} to {latest:.0} min",
+            "{:.0} of {} runs stalled and {:.0} were blocked by a PodDisruptionBudget; {:.0} nodes were cordoned \
+             (median); runs ended after {soonest:.0} to {latest:.0} min",
             sample.total(0),
             sample.runs.len(),
             sample.total(1),
             sample.median(2)
         ),
         fits: all(0, 1.0) && all(1, 1.0) && all(2, WORKERS),
-        why: "every run stalls, blocked by a budget, with every worker cordoned".to_owned(),
+        why: "in every run, a PodDisruptionBudget stalls the drain while all worker nodes are cordoned".to_owned(),
     }
 }

@@ -6,7 +6,8 @@ use crate::sim::Finished;
 use crate::world::messages::fact::Fact;
 
 const SCENARIO: (&str, &str) = ("public/drain-table.toml", include_str!("../../../scenarios/public/drain-table.toml"));
-const SOURCE: &str = "one author's measurements of drains on GKE, a probe each second, one run each";
+const SOURCE: &str =
+    "one author's measurements of node drains on GKE, with one request per second and a single run per configuration";
 /// Probes that the author sent in a drain, at one a second.
 const WINDOW: f64 = 33.0;
 /// Longest time between two syncs of kube-proxy, and what the way of an endpoint to it takes.
@@ -15,10 +16,11 @@ const LAG: f64 = 11.0;
 /// With one replica.
 pub(super) static ONE_REPLICA: PublicCase = PublicCase {
     name: "drain-one-replica",
-    about: "One replica, its node drained, a probe each second",
-    expected: "21 failures in a row",
+    about: "The node that runs the only replica is drained while a client sends one request per second",
+    expected: "21 consecutive requests fail (at one per second) when the node that runs the only replica is drained",
     source: SOURCE,
-    assumed: "image pull (8 to 15 s) and readiness period (10 s), which carry the result: half to twice is asked for",
+    assumed: "the image pull time (8 to 15 s) and the readiness probe period (10 s); these determine the result, so \
+         half to twice the reported count is accepted",
     scenario: SCENARIO,
     variants: &[Variant {
         name: "one",
@@ -37,11 +39,14 @@ pub(super) static ONE_REPLICA: PublicCase = PublicCase {
 /// With two replicas and a budget.
 pub(super) static NO_PRESTOP: PublicCase = PublicCase {
     name: "drain-no-prestop",
-    about: "Two replicas on two nodes, minAvailable 1, no preStop, one node drained",
-    expected: "some fail (5 of 30), all while endpoints propagate (6 to 8 s)",
-    assumed: "kube-proxy's least gap of GCE (10 s), and that another app's rollout uses up its burst. One run of one \
-              author, who forbids ratios: that losses end with the propagation is asked for, not their number. The rows \
-              of the source about blue-green and roll-back are not expressed",
+    about: "One of two nodes is drained; the workload has a replica on each, a PodDisruptionBudget with minAvailable: \
+         1 and no preStop hook",
+    expected: "without a preStop hook, some requests fail during a drain (5 of 30), all while the endpoint removal \
+         propagates (6 to 8 s)",
+    assumed: "kube-proxy uses GCE's minimum sync period (10 s), and another workload's rollout uses up its burst of \
+         syncs. The source is a single run whose author warns against deriving ratios, so the check is that failures \
+         stop once endpoints have propagated, not how many there are. The source's blue-green and rollback \
+         measurements are not simulated",
     variants: &[Variant { name: "no preStop", overrides: &[] }],
     judge: judge_two,
     ..ONE_REPLICA
@@ -50,9 +55,9 @@ pub(super) static NO_PRESTOP: PublicCase = PublicCase {
 /// With a hook, too.
 pub(super) static PRESTOP: PublicCase = PublicCase {
     name: "drain-prestop",
-    about: "The same with preStop 20 s and grace 40 s",
-    expected: "0 of 33 failed",
-    assumed: "as in the row before",
+    about: "One of two nodes is drained; the pods have a 20 s preStop hook and a 40 s termination grace period",
+    expected: "with a 20 s preStop hook, 0 of 33 requests fail during a drain",
+    assumed: "the same assumptions as in drain-no-prestop",
     variants: &[Variant { name: "preStop", overrides: &["app.web.pre_stop=\"20s\"", "app.web.grace=\"40s\""] }],
     judge: judge_hook,
     ..ONE_REPLICA
@@ -76,7 +81,8 @@ fn figures(finished: &Finished) -> Vec<f64> {
 fn told(sample: &Sample) -> String {
     let (least, most) = sample.range(0);
     format!(
-        "{:.0} of {WINDOW:.0} failed (median; {least:.0} to {most:.0}), between {:.1} and {:.1} s",
+        "{:.0} of {WINDOW:.0} requests failed (median; range {least:.0} to {most:.0}), between {:.1} and {:.1} s \
+         after the pod was deleted",
         sample.median(0),
         sample.range(1).0,
         sample.range(2).1
@@ -90,7 +96,7 @@ fn judge_one(samples: &[Sample]) -> Judged {
     Judged {
         simulated: told(sample),
         fits: (10.5..=42.0).contains(&sample.median(0)) && in_a_row,
-        why: "10.5 to 42 in the median, without a success between".to_owned(),
+        why: "the median run has 10.5 to 42 failed requests, and the failures in each run are consecutive".to_owned(),
     }
 }
 
@@ -100,15 +106,18 @@ fn judge_two(samples: &[Sample]) -> Judged {
     Judged {
         simulated: told(sample),
         fits: sample.total(0) > 0.0 && latest <= LAG && sample.range(0).1 < WINDOW / 2.0,
-        why: format!("some in all runs together, fewer than half in any run, none later than {LAG:.0} s"),
+        why: format!(
+            "at least one request fails across all runs, fewer than half fail in any run, and none fails more than \
+             {LAG:.0} s after the pod is deleted"
+        ),
     }
 }
 
 fn judge_hook(samples: &[Sample]) -> Judged {
     let sample = &samples[0];
     Judged {
-        simulated: format!("{:.0} failed in {:.0} drains", sample.total(0), sample.total(3)),
+        simulated: format!("{:.0} requests failed in {:.0} drains", sample.total(0), sample.total(3)),
         fits: sample.total(0) == 0.0 && sample.all_within(3, 1.0, 1.0),
-        why: "a drain in every run, and exactly no failure".to_owned(),
+        why: "every run drains a node and no request fails".to_owned(),
     }
 }

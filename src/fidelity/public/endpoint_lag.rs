@@ -9,10 +9,13 @@ const SHARE: (f64, f64) = (0.001, 0.005);
 /// See the file.
 pub(super) static CASE: PublicCase = PublicCase {
     name: "endpoint-lag",
-    about: "200,000 requests through a rolling update of a server that finishes what it has, without and with preStop",
-    expected: "some 500 lost (0.25 %) without; none with a hook longer than the lag",
+    about: "200,000 requests are sent during a rolling update of a server that finishes in-flight requests, with and \
+         without a preStop hook",
+    expected: "a rolling update loses about 500 requests (0.25%) without a preStop hook, and none with a hook that \
+         outlasts endpoint propagation",
     source: "kubernetes/ingress-nginx issue 322",
-    assumed: "rate (2,000/s) and lag (0.1 to 0.3 s), whose product is what is lost; new connections from eight nodes",
+    assumed: "the request rate (2,000/s) and the endpoint propagation delay (0.1 to 0.3 s), whose product determines \
+         the loss; clients on eight nodes open a new connection for each request",
     scenario: ("public/endpoint-lag.toml", include_str!("../../../scenarios/public/endpoint-lag.toml")),
     variants: &[
         Variant { name: "no preStop", overrides: &[] },
@@ -34,13 +37,18 @@ fn judge(samples: &[Sample]) -> Judged {
     let (least, most) = without.range(1);
     Judged {
         simulated: format!(
-            "{:.3} % lost without ({least:.0} to {most:.0} of {:.0}), {:.0} of {:.0} with",
+            "without a preStop hook: {:.3}% of requests lost ({least:.0} to {most:.0} of {:.0} per run); with the \
+             hook: {:.0} of {:.0} lost across all runs",
             share * 100.0,
             without.median(0),
             with.total(1),
             with.total(0)
         ),
         fits: (low..=high).contains(&share) && with.total(1) == 0.0 && with.total(0) > 0.0,
-        why: format!("{:.1} to {:.1} % without, exactly none with", low * 100.0, high * 100.0),
+        why: format!(
+            "{:.1} to {:.1}% of requests are lost without a preStop hook, and none with the hook",
+            low * 100.0,
+            high * 100.0
+        ),
     }
 }

@@ -14,11 +14,12 @@ const CONNECTIONS: (f64, f64) = (52.0, 2.0);
 /// See the file.
 pub(super) static CASE: PublicCase = PublicCase {
     name: "keep-alive-exit",
-    about: "Two replicas, 3,800 requests/s over kept-alive connections, exit at SIGTERM, both replaced",
-    expected: "105 resets of some 456,000 requests (0.023 %), about 52 a pod",
+    about: "Two replicas that serve 3,800 requests/s over keep-alive connections are replaced; the process exits \
+         immediately on SIGTERM",
+    expected: "105 of about 456,000 requests (0.023%) fail with a connection reset, about 52 per terminated pod",
     source: "wso2/api-platform issues 2121 and 2122",
-    assumed: "104 connections in a closed loop (latency 27 ms); an open loop in the model, so the second pod to go \
-              carries more than half",
+    assumed: "the source used 104 closed-loop connections (27 ms latency); the simulated load is open-loop, so the \
+         second pod to terminate carries more than half of them",
     scenario: ("public/keep-alive-exit.toml", include_str!("../../../scenarios/public/keep-alive-exit.toml")),
     variants: PLAIN,
     seeds: 20,
@@ -41,7 +42,8 @@ fn judge(samples: &[Sample]) -> Judged {
     let ((low, high), (connections, factor)) = (SHARE, CONNECTIONS);
     Judged {
         simulated: format!(
-            "{:.0} resets (median) of {:.0} requests, {:.4} %, {each:.0} a pod; {:.0} refused beside",
+            "{:.0} connection resets (median) in {:.0} requests ({:.4}%), {each:.0} per terminated pod; another \
+             {:.0} requests were refused",
             sample.median(1),
             sample.median(0),
             share * 100.0,
@@ -49,7 +51,8 @@ fn judge(samples: &[Sample]) -> Judged {
         ),
         fits: (low..=high).contains(&share) && (connections / factor..=connections * factor).contains(&each),
         why: format!(
-            "{:.2} to {:.2} % reset, and {:.0} to {:.0} a pod",
+            "{:.2} to {:.2}% of requests fail with a connection reset, and there are {:.0} to {:.0} resets per \
+             terminated pod",
             low * 100.0,
             high * 100.0,
             connections / factor,

@@ -7,16 +7,17 @@ use crate::world::messages::fact::Fact;
 
 const SCENARIO: (&str, &str) = ("public/node-loss.toml", include_str!("../../../scenarios/public/node-loss.toml"));
 const SOURCE: &str = "Vayghan et al., arXiv 1901.04946, node failure with the default configuration (outage 300.852 s)";
-const ASSUMED: &str = "the image is present and the process listens within 2 s; 1.12 as the last release that evicts \
-                       by time-out";
+const ASSUMED: &str = "the image is already on the node and the process starts listening within 2 s; 1.12 is used as \
+     the last release that evicts pods by timeout";
 /// Share by which the median may differ from what was measured.
 const TOLERANCE: f64 = 0.05;
 
 /// Up to 1.12.
 pub(super) static BY_TIMEOUT: PublicCase = PublicCase {
     name: "node-loss-timeout",
-    about: "One replica, its machine loses power, --pod-eviction-timeout (Kubernetes 1.12)",
-    expected: "out for 300.9 s: 5 min after the last heartbeat, and a start",
+    about: "The node that runs the only replica loses power, and the pod is evicted after --pod-eviction-timeout \
+         (Kubernetes 1.12)",
+    expected: "a 300.9 s outage after a node fails: 5 min from its last heartbeat until eviction, plus pod startup",
     source: SOURCE,
     assumed: ASSUMED,
     scenario: SCENARIO,
@@ -29,8 +30,10 @@ pub(super) static BY_TIMEOUT: PublicCase = PublicCase {
 /// From 1.13.
 pub(super) static BY_TAINT: PublicCase = PublicCase {
     name: "node-loss-taint",
-    about: "One replica, its machine loses power, NoExecute taint and toleration (Kubernetes 1.31)",
-    expected: "out for 340 to 350 s: 40 s of grace, 300 s of toleration, and a start",
+    about: "The node that runs the only replica loses power, and a NoExecute taint evicts the pod when its toleration \
+         expires (Kubernetes 1.31)",
+    expected: "a 340 to 350 s outage after a node fails: the 40 s node monitor grace period, the 300 s toleration and \
+         pod startup",
     source: "kubernetes pkg/controller/nodelifecycle and plugin/pkg/admission/defaulttolerationseconds",
     variants: &[Variant {
         name: "1.31",
@@ -43,8 +46,10 @@ pub(super) static BY_TAINT: PublicCase = PublicCase {
 /// From 1.32.
 pub(super) static BY_TAINT_1_32: PublicCase = PublicCase {
     name: "node-loss-taint-1.32",
-    about: "The same with the grace period of 1.32",
-    expected: "out for 350 to 360 s: 50 s of grace, 300 s of toleration, and a start",
+    about: "The node that runs the only replica loses power, with the longer node monitor grace period of \
+         Kubernetes 1.32",
+    expected: "a 350 to 360 s outage after a node fails: the 50 s node monitor grace period, the 300 s toleration and \
+         pod startup",
     source: "kubernetes PR 126287",
     variants: &[Variant {
         name: "1.32",
@@ -71,8 +76,8 @@ fn judge(samples: &[Sample], low: f64, high: f64) -> Judged {
     let sample = &samples[0];
     let (median, (shortest, longest)) = (sample.median(0), sample.range(0));
     Judged {
-        simulated: format!("median {median:.1} s, {shortest:.1} to {longest:.1} s"),
+        simulated: format!("the outage lasts {median:.1} s (median; range {shortest:.1} to {longest:.1} s)"),
         fits: sample.all_within(0, least, most),
-        why: format!("every run within {least:.0} to {most:.0} s"),
+        why: format!("the outage lasts {least:.0} to {most:.0} s in every run"),
     }
 }

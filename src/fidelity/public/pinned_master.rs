@@ -18,8 +18,10 @@ const BACK: (f64, f64) = (13.0, 17.0);
 /// See the file.
 pub(super) static CASE: PublicCase = PublicCase {
     name: "pinned-master",
-    about: "Three API servers by DNS, one machine stops dead, clients without HTTP/2 pings (Kubernetes 1.8)",
-    expected: "about a third of the workers NotReady, back after some 15 minutes",
+    about: "One of three control-plane nodes that clients find through DNS stops responding, and the clients send no \
+         HTTP/2 pings (Kubernetes 1.8)",
+    expected: "when one of three API servers stops responding, about a third of the worker nodes become NotReady and \
+         recover after about 15 minutes",
     source: "kubernetes-incubator/kube-aws issue 598, kubernetes PR 52176, kubernetes/kops issue 4946",
     assumed: "",
     scenario: ("public/pinned-master.toml", include_str!("../../../scenarios/public/pinned-master.toml")),
@@ -47,14 +49,16 @@ fn judge(samples: &[Sample]) -> Judged {
     let ((least, most), (soonest, latest)) = (sample.range(0), sample.range(1));
     Judged {
         simulated: format!(
-            "{:.0} % of workers (mean; {:.0} to {:.0} %), back after {soonest:.1} to {latest:.1} min",
+            "{:.0}% of worker nodes become NotReady (mean; range {:.0} to {:.0}%) and recover after {soonest:.1} to \
+             {latest:.1} min",
             share * 100.0,
             least * 100.0,
             most * 100.0
         ),
         fits: (SHARE.0..=SHARE.1).contains(&share) && sample.all_within(1, BACK.0, BACK.1),
         why: format!(
-            "{:.0} to {:.0} % in the mean, every run back after {:.0} to {:.0} min",
+            "on average {:.0} to {:.0}% of worker nodes become NotReady, and in every run they recover after {:.0} \
+             to {:.0} min",
             SHARE.0 * 100.0,
             SHARE.1 * 100.0,
             BACK.0,

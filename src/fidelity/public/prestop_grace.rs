@@ -6,11 +6,14 @@ use crate::sim::Finished;
 /// See the file.
 pub(super) static CASE: PublicCase = PublicCase {
     name: "prestop-grace",
-    about: "Pods behind an external load balancer, preStop 40 s, grace 30 s against 50 s",
-    expected: "some requests lost with 30 s (3 of 751,000), none with 50 s (of 770,000)",
+    about: "Pods behind an external load balancer have a 40 s preStop hook and a termination grace period of 30 \
+         s or 50 s",
+    expected: "with a 40 s preStop hook, 3 of 751,000 requests are lost if the termination grace period is 30 s, and 0 \
+         of 770,000 if it is 50 s",
     source: "dingyu.dev/en/posts/k8s-zero-downtime",
-    assumed: "the load balancer's lag, 20 to 36 s, which carries the result: only the direction is judged, and each \
-              loss is larger than the source's, as a whole pod's requests go wrong for as long as the lag outlasts it",
+    assumed: "the load balancer's deregistration delay (20 to 36 s). This determines the result, so only the direction \
+         of the effect is checked. Simulated losses are larger than the source's, because every request to a stopped \
+         pod fails until the pod is deregistered",
     scenario: ("public/prestop-grace.toml", include_str!("../../../scenarios/public/prestop-grace.toml")),
     variants: &[
         Variant { name: "grace 30 s", overrides: &["app.web.grace=\"30s\""] },
@@ -30,7 +33,8 @@ fn judge(samples: &[Sample]) -> Judged {
     let (short, long) = (&samples[0], &samples[1]);
     Judged {
         simulated: format!(
-            "grace 30 s: {:.0} of {:.0} lost, in {} of {} runs; grace 50 s: {:.0} of {:.0}",
+            "30 s termination grace period: {:.0} of {:.0} requests lost ({} of {} runs affected); 50 s: {:.0} of \
+             {:.0} lost",
             short.total(1),
             short.total(0),
             short.above(1, 0.0),
@@ -39,6 +43,6 @@ fn judge(samples: &[Sample]) -> Judged {
             long.total(0)
         ),
         fits: short.total(1) > 0.0 && long.total(1) == 0.0 && long.total(0) > 0.0,
-        why: "requests lost with 30 s, exactly none with 50 s".to_owned(),
+        why: "some requests are lost with a 30 s termination grace period, and none with 50 s".to_owned(),
     }
 }

@@ -11,10 +11,12 @@ const MEASURED: (f64, f64) = (32.0, 3.0);
 /// See the file.
 pub(super) static CASE: PublicCase = PublicCase {
     name: "sigterm-ignored",
-    about: "One replica, its sandbox dies, its process ignores SIGTERM, grace 30 s",
-    expected: "out for 32.0 s: found within a second, the whole grace, a start",
+    about: "The pod sandbox of the only replica crashes; the process ignores SIGTERM and the termination grace period \
+         is 30 s",
+    expected: "a 32.0 s outage after a pod sandbox crashes: detection within 1 s, the full termination grace period \
+         and container startup",
     source: "Vayghan et al., arXiv 1901.04946, pod container failure (reaction 0.496 s, outage 32.019 s)",
-    assumed: "that the process ignores SIGTERM, which the length says; the image is present",
+    assumed: "the process ignores SIGTERM, as the length of the outage suggests; the image is already on the node",
     scenario: ("public/sandbox-crash.toml", include_str!("../../../scenarios/public/sandbox-crash.toml")),
     variants: PLAIN,
     seeds: 20,
@@ -35,11 +37,12 @@ fn judge(samples: &[Sample]) -> Judged {
     let (low, high) = sample.range(1);
     Judged {
         simulated: format!(
-            "found after {:.2} s, out until {:.1} s (median), {low:.1} to {high:.1} s",
+            "the crash is detected after {:.2} s and the outage lasts {:.1} s (medians; outages range from {low:.1} \
+             to {high:.1} s)",
             sample.median(0),
             sample.median(1)
         ),
         fits: sample.all_within(1, measured - off, measured + off),
-        why: format!("every run within {measured:.0} s ± {off:.0} s"),
+        why: format!("the outage lasts {measured:.0} s ± {off:.0} s in every run"),
     }
 }
