@@ -27,30 +27,34 @@ pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
 
 static ROLLING: Entry = Entry {
     name: "aks-rolling",
-    about: "AKS: buffer nodes first; each old node is drained and reimaged in place, and is the next one's buffer.",
-    details: "A budget with maxUnavailable = 0 has the whole upgrade refused. Then the hidden control plane, then all \
-              pools at once, each by itself: max_surge buffer nodes are added at the new version; where the cloud has \
-              no room for all of them the upgrade fails at once, for nodes of 1.35 and later only if there is not even \
-              room for one. As many old nodes at a time are cordoned and drained, soak, are reimaged under their names \
-              and uncordoned; so each becomes room for the next, and a pod may move twice. In the end the buffer nodes \
-              are cordoned, drained and deleted. A drain that passes its time-out stops the upgrade where it is \
-              (Schedule), or leaves the node cordoned and one buffer node in its place while the others go on \
-              (Cordon). A node that the cluster autoscaler has deleted meanwhile is passed over.",
+    about: "AKS rolling upgrade: adds buffer (surge) nodes, then drains and reimages the old nodes in place.",
+    details: "AKS rejects the upgrade if any PodDisruptionBudget (PDB) has maxUnavailable = 0, unless `force_upgrade` \
+              is set. Otherwise it upgrades the managed control plane, then all node pools in parallel.\n\n\
+              Each pool first gets `max_surge` buffer nodes at the new version. If the cloud lacks capacity for all of \
+              them, the upgrade fails immediately; for nodes of Kubernetes 1.35 and later it fails only if not even \
+              one can be added. AKS then takes the same number of old nodes at a time: it cordons and drains them, \
+              waits for the soak time, reimages them under the same names and uncordons them. Reimaged nodes receive \
+              the pods of the next nodes, so a pod may be evicted twice. Finally the buffer nodes are cordoned, \
+              drained and deleted.\n\n\
+              If a drain times out, `undrainable_node_behavior` applies: Schedule stops the upgrade; Cordon leaves the \
+              node cordoned, keeps a buffer node in its place and continues. Nodes that the cluster autoscaler deletes \
+              during the upgrade are skipped.",
     settings: &ROLLING_SETTINGS,
     sources: ROLLING_SOURCES,
 };
 
 static BLUE_GREEN: Entry = Entry {
     name: "aks-blue-green",
-    about: "AKS blue-green: a whole second set of nodes, batches with soaks, rollback by hand until the last soak \
-            ends.",
-    details: "A budget with maxUnavailable = 0 has the whole upgrade refused. Then the hidden control plane, then all \
-              pools at once, each by itself: the blue nodes are cordoned, and only then as many green ones are added: \
-              until those are Ready a new pod finds no room. Blue nodes are drained in batches with a soak after each, \
-              and deleted after the final soak. A drain that passes its time-out fails the upgrade. `rollback_after` \
-              is an operator who aborts and rolls back that long into the final soak, `cancel_after` one who does so \
-              in mid-drain: blue is uncordoned, green cordoned, drained and deleted. Green nodes are the same pool's \
-              second generation here.",
+    about: "AKS blue-green upgrade: doubles each node pool and drains the old nodes in batches. You can roll back \
+            until the final soak ends.",
+    details: "AKS rejects the upgrade if any PodDisruptionBudget has maxUnavailable = 0. Otherwise it upgrades the \
+              managed control plane, then all node pools in parallel.\n\n\
+              In each pool, the old (blue) nodes are cordoned before the same number of new (green) nodes is added, so \
+              new pods stay Pending until green nodes are Ready. Blue nodes are drained in batches, with a soak after \
+              each batch, and are deleted after the final soak. A drain that times out fails the upgrade.\n\n\
+              `rollback_after` simulates an operator who aborts and rolls back during the final soak; `cancel_after` \
+              does the same during the drains. A rollback uncordons the blue nodes, then cordons, drains and deletes \
+              the green nodes. rollproof simulates green nodes as new members of the same node pool.",
     settings: &BLUE_GREEN_SETTINGS,
     sources: &[PREVIEW, UNSATISFIABLE],
 };
@@ -58,7 +62,7 @@ static BLUE_GREEN: Entry = Entry {
 const ROLLING_SOURCES: &[&str] = &[
     DOC,
     "AKS documentation, upgrade-conceptual, upgrade-options",
-    "Azure/AKS issues 4818 (a surge without room), 5340 (an autoscaler beside an upgrade)",
+    "Azure/AKS issues 4818 (no capacity for surge nodes), 5340 (cluster autoscaler during an upgrade)",
     UNSATISFIABLE,
 ];
 /// What refuses an upgrade before it begins.
@@ -77,57 +81,61 @@ pub(super) const ROLLING_OWN: [Setting; 9] = [
         "max_surge",
         Kind::IntOrPercent,
         "1",
-        "Buffer nodes, and nodes drained at a time; 0 only with max_unavailable. Newer APIs show \"10%\".",
+        "Number of buffer nodes added to a node pool, and of nodes drained at a time (--max-surge). Use 0 only \
+         together with `max_unavailable`. Newer AKS API versions show \"10%\".",
         DOC,
     ),
     setting(
         "max_unavailable",
         Kind::IntOrPercent,
         "0",
-        "Without buffer nodes: so many nodes are drained and reimaged at a time; shares round up.",
+        "Number of nodes drained and reimaged at a time when `max_surge` is 0 (--max-unavailable). Percentages round \
+         up.",
         DOC,
     ),
     setting(
         "drain_timeout",
         Kind::Duration { min: Span::mins(5), max: Span::mins(24 * 60) },
         "\"30m\"",
-        "A node's pods must be gone by then.",
+        "Maximum time to drain one node (--drain-timeout).",
         DOC,
     ),
     setting(
         "node_soak_duration",
         Kind::Duration { min: Span::ZERO, max: Span::mins(30) },
         "\"0s\"",
-        "Wait between a node's drain and its reimage.",
+        "Time to wait after draining a node before reimaging it (--node-soak-duration).",
         DOC,
     ),
     setting(
         "undrainable_node_behavior",
         Kind::Choice(&["Schedule", "Cordon"]),
         "\"Schedule\"",
-        "What becomes of a node that cannot be drained: the upgrade stops, or goes on without it.",
+        "Action when a node cannot be drained (--undrainable-node-behavior): Schedule stops the upgrade; Cordon \
+         leaves the node cordoned and continues.",
         "AKS documentation, upgrade-options",
     ),
     setting(
         "max_blocked_nodes",
         Kind::IntOrPercent,
         "0",
-        "With Cordon: nodes that may be left behind; 0: as many as max_surge.",
+        "Maximum number of undrainable nodes that may be left cordoned when `undrainable_node_behavior` is Cordon \
+         (--max-blocked-nodes). 0 uses the value of `max_surge`.",
         "AKS documentation, upgrade-options",
     ),
     setting(
         "force_upgrade",
         Kind::Bool,
         "false",
-        "Whether an operator has opened the window of forced upgrades, in which drains go past budgets.",
+        "Whether force upgrade is enabled, so that drains bypass PodDisruptionBudgets.",
         "AKS documentation, upgrade-options",
     ),
     setting(
         "node_timeout",
         SPAN,
         "\"0s\"",
-        "A buffer node must be Ready by then, or the upgrade fails; 0s: it waits.",
-        "rollproof: not documented",
+        "Maximum time for a buffer node to become Ready before the upgrade fails. 0s waits indefinitely.",
+        "rollproof: AKS does not document a timeout",
     ),
 ];
 
@@ -137,43 +145,45 @@ static BLUE_GREEN_SETTINGS: [Setting; 7] = [
         "drain_batch_size",
         Kind::IntOrPercent,
         "\"10%\"",
-        "Blue nodes drained together; shares round up.",
+        "Number of old (blue) nodes drained in each batch (--drain-batch-size). Percentages round up.",
         PREVIEW,
     ),
     setting(
         "drain_timeout",
         Kind::Duration { min: Span::mins(1), max: Span::mins(1440) },
         "\"30m\"",
-        "A node's pods must be gone by then, or the upgrade fails.",
+        "Maximum time to drain one node before the upgrade fails.",
         PREVIEW,
     ),
     setting(
         "batch_soak_duration",
         Kind::Duration { min: Span::ZERO, max: Span::mins(1440) },
         "\"15m\"",
-        "Wait after each batch.",
+        "Time to wait after draining each batch of nodes (--batch-soak-duration).",
         PREVIEW,
     ),
     setting(
         "final_soak_duration",
         Kind::Duration { min: Span::ZERO, max: Span::mins(10_080) },
         "\"1h\"",
-        "Wait before the blue nodes are deleted.",
+        "Time to wait after the last batch before deleting the old (blue) nodes (--final-soak-duration).",
         PREVIEW,
     ),
     setting(
         "rollback_after",
         SPAN,
         "\"0s\"",
-        "The operator rolls back so long into the final soak; 0s: never.",
-        "rollproof: an operator's decision, made beforehand",
+        "Simulates an operator rolling back the upgrade this long after the final soak starts. 0s disables the \
+         rollback.",
+        "rollproof: no manual rollback unless the scenario schedules one",
     ),
     setting(
         "cancel_after",
         SPAN,
         "\"0s\"",
-        "The operator aborts and rolls back so long after the first drain began; 0s: never.",
-        "rollproof: an operator's decision, made beforehand",
+        "Simulates an operator aborting and rolling back the upgrade this long after the first drain starts. 0s \
+         disables the rollback.",
+        "rollproof: no manual rollback unless the scenario schedules one",
     ),
 ];
 

@@ -16,10 +16,12 @@ pub static AKS_AUTO_UPGRADE: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "aks-auto-upgrade",
-    about: "AKS auto-upgrade channels: as aks-rolling, node pool by node pool, begun in the maintenance window.",
-    details: "Nobody is there when it begins. The channels patch, stable and rapid differ in the version that they \
-              choose, which the scenario says: control plane and all node pools go, and the pools one after another. \
-              node-image renews the nodes alone. A pool whose turn has begun is finished when the window closes.",
+    about: "AKS auto-upgrade channels: like aks-rolling, but upgrades one node pool at a time and starts in the \
+            maintenance window.",
+    details: "The upgrade starts unattended. The patch, stable and rapid channels upgrade the control plane and then \
+              each node pool in turn. They differ only in the version they select, which rollproof takes from the \
+              scenario. The node-image channel reimages only the nodes. If the maintenance window closes while a node \
+              pool is being upgraded, that pool is finished.",
     settings: &SETTINGS,
     sources: &[CHANNELS, WINDOWS, "AKS documentation, upgrade-aks-node-pools-rolling"],
 };
@@ -38,17 +40,24 @@ const fn settings() -> [Setting; 12] {
             "channel",
             Kind::Choice(&["patch", "stable", "rapid", "node-image"]),
             "\"stable\"",
-            "What is upgraded: the whole cluster, or the images of its nodes.",
+            "AKS auto-upgrade channel: patch, stable and rapid upgrade the whole cluster; node-image updates only \
+             the node images.",
             CHANNELS,
         ),
         setting(
             "window_opens",
             DAY,
             "\"0s\"",
-            "When the window opens on each day; the run starts at midnight.",
+            "Time of day at which the maintenance window opens. The simulation starts at midnight.",
             WINDOWS,
         ),
-        setting("window_lasts", DAY, "\"4h\"", "How long it stays open; 0s: there is none.", WINDOWS),
+        setting(
+            "window_lasts",
+            DAY,
+            "\"4h\"",
+            "Length of the daily maintenance window. 0s allows upgrades at any time.",
+            WINDOWS,
+        ),
         surge,
         unavailable,
         drain,

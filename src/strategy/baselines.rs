@@ -23,57 +23,74 @@ const fn entry(entry: &'static Entry, build: fn(&Values) -> Box<dyn super::Actor
     StrategyEntry { entry, build, target: Target::Needed, hides_etcd: false }
 }
 
-const OURS: &str = "rollproof: a baseline of what not to do";
-const SKEW: &str = "Kubernetes documentation, \"Version Skew Policy\": drain a node before its kubelet's minor changes";
+const OURS: &str = "rollproof: chosen to demonstrate an unsafe upgrade";
+const SKEW: &str =
+    "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
 
 static IN_PLACE: Entry = Entry {
     name: "in-place-no-drain",
-    about: "Bad baseline: every node is upgraded where it stands, neither cordoned nor drained.",
-    details: "Masters, then workers. With `how = \"reboot\"` a node reboots into the new version and its pods die with \
-              it; their endpoints leave only when the node has not been heard of for its grace period. With `how = \
-              \"kubelet\"` packages are installed and the kubelet restarts, on a master with its static pods, and pods \
-              run on. The next node has its turn when this one is Ready.",
+    about: "Unsafe example: upgrades every node in place without cordoning or draining it.",
+    details: "Upgrades the control-plane nodes, then the workers. The next node starts when the previous one is \
+              Ready.\n\n\
+              With `how = \"reboot\"`, each node reboots into the new version, which kills its pods. Their endpoints \
+              are removed only after the node has missed heartbeats for the node monitor grace period.\n\n\
+              With `how = \"kubelet\"`, new packages are installed and the kubelet restarts, as do the static pods on \
+              a control-plane node. Other pods keep running.",
     settings: &IN_PLACE_SETTINGS,
     sources: &[SKEW],
 };
 
 static IN_PLACE_SETTINGS: [Setting; 3] = [
     START,
-    setting("how", Kind::Choice(&["reboot", "kubelet"]), "\"reboot\"", "What restarts on a node.", OURS),
-    count("at_once", (1, 5000), "1", "nodes", "Workers at a time.", OURS),
+    setting(
+        "how",
+        Kind::Choice(&["reboot", "kubelet"]),
+        "\"reboot\"",
+        "How each node is upgraded: by rebooting it, or by restarting only the kubelet and static pods.",
+        OURS,
+    ),
+    count("at_once", (1, 5000), "1", "nodes", "Number of worker nodes upgraded at a time.", OURS),
 ];
 
 static BANG: Entry = Entry {
     name: "big-bang",
-    about: "Bad baseline: all machines of a group are terminated at once, then their group launches new ones.",
-    details: "The masters together, then each group of workers together, without cordon, drain or look. etcd loses its \
-              quorum for as long as the masters' machines take; its data survives on its volumes.",
+    about: "Unsafe example: terminates all nodes of a node group at once and lets the group launch replacements.",
+    details: "Terminates all control-plane nodes together, then all nodes of each worker group together, without \
+              cordoning, draining or validating the cluster first. etcd has no quorum until the replacement \
+              control-plane nodes are up; its data survives on its volumes.",
     settings: &BANG_SETTINGS,
-    sources: &["kops issue 7315: masters replaced a second apart, without drains or validation"],
+    sources: &["kops issue 7315: control-plane nodes replaced a second apart, without drains or validation"],
 };
 
 static BANG_SETTINGS: [Setting; 2] = [
     START,
-    setting("include_control_plane", Kind::Bool, "true", "Whether the masters go, too; else workers alone.", OURS),
+    setting(
+        "include_control_plane",
+        Kind::Bool,
+        "true",
+        "Whether the control-plane nodes are replaced too. If false, only workers are replaced.",
+        OURS,
+    ),
 ];
 
 static PARALLEL: Entry = Entry {
     name: "masters-parallel",
-    about: "Bad baseline: masters are replaced several at a time, workers one after another.",
-    details: "Each machine is cordoned, drained, terminated, and its replacement must be Ready. With three masters two at \
-              a time leave etcd without its quorum by construction.",
+    about: "Unsafe example: replaces several control-plane nodes at a time, then workers one at a time.",
+    details: "Each node is cordoned, drained and terminated, and its replacement must become Ready. Replacing two of \
+              three control-plane nodes at a time always breaks etcd quorum.",
     settings: &PARALLEL_SETTINGS,
     sources: &["etcd documentation, FAQ: \"What is failure tolerance?\""],
 };
 
 static PARALLEL_SETTINGS: [Setting; 2] =
-    [START, count("masters_at_once", (1, 9), "2", "masters", "Masters at a time.", OURS)];
+    [START, count("masters_at_once", (1, 9), "2", "nodes", "Number of control-plane nodes replaced at a time.", OURS)];
 
 static DELETE: Entry = Entry {
     name: "delete-drain",
-    about: "Bad baseline: drains delete pods instead of evicting them, past all budgets.",
-    details: "kubectl drain --disable-eviction on each machine, one after another, masters first; then it is \
-              terminated, and its replacement must be Ready.",
+    about: "Unsafe example: drains nodes by deleting pods instead of evicting them, which bypasses \
+            PodDisruptionBudgets.",
+    details: "Runs `kubectl drain --disable-eviction` on one node at a time, control-plane nodes first. The node is \
+              then terminated, and its replacement must become Ready.",
     settings: &DELETE_SETTINGS,
     sources: &["kubectl pkg/cmd/drain/drain.go, --disable-eviction"],
 };
@@ -82,7 +99,13 @@ static DELETE_SETTINGS: [Setting; 4] = [
     START,
     FORCE,
     DELETE_EMPTYDIR_DATA,
-    setting("post_drain_delay", SPAN, "\"5s\"", "Wait after a drain, as kops has it.", OURS),
+    setting(
+        "post_drain_delay",
+        SPAN,
+        "\"5s\"",
+        "Time to wait after draining a node before terminating it, like --post-drain-delay in kOps.",
+        OURS,
+    ),
 ];
 
 fn in_place(values: &Values) -> Plan {

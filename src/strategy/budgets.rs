@@ -36,5 +36,5 @@ pub(super) fn never_allows(seen: &Reported<'_>) -> Option<String> {
     let nothing =
         |rule: BudgetRule| matches!(rule, BudgetRule::MaxUnavailable(IntOrPercent::Int(0) | IntOrPercent::Percent(0)));
     let budget = seen.spec.budgets.iter().find(|budget| nothing(budget.rule))?;
-    Some(format!("budget {} has maxUnavailable = 0", budget.name))
+    Some(format!("PodDisruptionBudget {} has maxUnavailable = 0", budget.name))
 }

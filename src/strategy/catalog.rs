@@ -82,7 +82,7 @@ impl StrategyEntry {
 
 /// No strategy has this name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no strategy is called `{name}`")]
+#[error("unknown strategy `{name}`")]
 pub struct UnknownStrategy {
     /// The name that was asked for.
     pub name: String,

@@ -31,18 +31,23 @@ const REMOVAL: Span = Span::secs(30);
 
 static ENTRY: Entry = Entry {
     name: "cluster-api",
-    about: "Cluster API: masters replaced member by member behind preflight checks without a deadline, then surge rolls.",
-    details: "With control_plane_max_surge 1 a master more joins first, in the zone of the one that will go: a machine, \
-              an etcd member as kubeadm adds it (a voter up to 1.28, a learner that is promoted from 1.29). Preflight \
-              checks, looked at every 15 s, for ever, ask that every master's machine, static pods and etcd member are \
-              healthy. Then one old master hands over if it leads etcd, to the newest, is cordoned and drained in passes \
-              20 s apart; its member is removed once the others have a healthy majority without it, looked at every \
-              30 s, for ever; only then its machine goes. So there are never fewer healthy voters than masters. With 0 \
-              the old master goes first: one voter fewer until the new one has joined. Then each MachineDeployment, by \
-              the arithmetic of a Deployment: machines of max_surge first, Ready for min_ready_seconds, an old one \
-              cordoned and drained, no deadline unless node_drain_timeout sets one, at which the drain is left as it is \
-              and the machine goes. Nothing is aborted or rolled back; it waits. Remediation by a MachineHealthCheck is \
-              not modelled.",
+    about: "Cluster API: replaces control-plane nodes one at a time after preflight checks, then rolls each \
+            MachineDeployment. Waits indefinitely by default.",
+    details: "With `control_plane_max_surge = 1`, a new control-plane node joins first, in the zone of the node it \
+              replaces. kubeadm adds its etcd member as a voter up to Kubernetes 1.28, and as a learner that is later \
+              promoted from 1.29. Preflight checks run every 15 s, with no timeout, until every control-plane Machine, \
+              static pod and etcd member is healthy.\n\n\
+              One old node is then removed. If it is the etcd leader, leadership moves to the newest node. The node is \
+              cordoned and drained, with retries every 20 s. Its etcd member is removed once the other members have a \
+              healthy majority without it (checked every 30 s, with no timeout), and only then is the Machine deleted. \
+              The number of healthy etcd voters therefore never drops below the control plane's replica count. With \
+              `control_plane_max_surge = 0`, the old node is removed first, so etcd has one voter fewer until the new \
+              node has joined.\n\n\
+              Each MachineDeployment then rolls like a Deployment: up to `max_surge` new Machines are created and must \
+              be Ready for `min_ready_seconds`, then an old one is cordoned and drained. Drains have no timeout unless \
+              `node_drain_timeout` is set; when it expires, the Machine is deleted with its remaining pods. A blocked \
+              upgrade waits; it is never aborted or rolled back.\n\n\
+              Not simulated: remediation by a MachineHealthCheck.",
     settings: &SETTINGS,
     sources: &[
         "cluster-api core/reconcilers/machinedeployment, machine, machineset",
@@ -59,18 +64,39 @@ static SETTINGS: [Setting; 6] = [
         "control_plane_max_surge",
         (0, 1),
         "1",
-        "masters",
-        "Masters that join before an old one goes; 0 needs three masters.",
+        "nodes",
+        "Number of new control-plane nodes that join before an old one is removed (KubeadmControlPlane maxSurge). 0 \
+         requires at least three control-plane nodes.",
         "cluster-api controlplane/kubeadm api, rollout.strategy.rollingUpdate.maxSurge",
     ),
-    setting("max_surge", Kind::IntOrPercent, "1", "Machines that may run ahead; shares round up.", MD),
-    setting("max_unavailable", Kind::IntOrPercent, "0", "Machines that go before others come; shares round down.", MD),
-    setting("min_ready_seconds", SPAN, "\"0s\"", "A machine counts once it has been Ready for so long.", MD),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
+        MD,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
+         (maxUnavailable). Percentages round down.",
+        MD,
+    ),
+    setting(
+        "min_ready_seconds",
+        SPAN,
+        "\"0s\"",
+        "Time for which a new Machine must be Ready before it counts as available (minReadySeconds).",
+        MD,
+    ),
     setting(
         "node_drain_timeout",
         SPAN,
         "\"0s\"",
-        "After this a drain is left as it is and the machine goes; 0s: never.",
+        "Maximum time to drain a node before its Machine is deleted with the remaining pods (nodeDrainTimeout). 0s \
+         waits indefinitely.",
         MACHINE,
     ),
 ];
@@ -131,7 +157,10 @@ fn masters(surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
 pub fn refused(values: &Values, masters: u32) -> Option<String> {
     let scales_in = values.count("control_plane_max_surge") == 0;
     (scales_in && masters < SCALE_IN_MASTERS).then(|| {
-        format!("control_plane_max_surge = 0 needs {SCALE_IN_MASTERS} masters: the cluster would lose one of {masters} first")
+        format!(
+            "control_plane_max_surge = 0 requires at least {SCALE_IN_MASTERS} control-plane nodes, but the cluster \
+             has {masters}: Cluster API would remove a node before adding its replacement"
+        )
     })
 }
 

@@ -19,12 +19,14 @@ pub static EKS_AUTO: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "eks-auto",
-    about: "EKS Auto Mode: nodes drift after the control plane; within a day each is gone, budgets or not.",
-    details: "The hidden control plane first, as in eks-managed: the API is there all the while. Then all node pools \
-              at once as in karpenter-drift, each within its budget, a replacement before each node that goes. Since \
-              Auto Mode's node pools have a termination grace period, a node with a pod that a PodDisruptionBudget \
-              keeps is replaced, too: the pod goes past its budget its own grace period before the end. That a node \
-              lives 21 days at most changes nothing within an upgrade.",
+    about: "EKS Auto Mode: replaces drifted nodes after the control-plane upgrade. PodDisruptionBudgets can delay a \
+            node's removal by at most 24 hours by default.",
+    details: "EKS upgrades the managed control plane first, as in eks-managed; the API stays available. All NodePools \
+              are then upgraded in parallel, as in karpenter-drift: each stays within its disruption budget, and a \
+              replacement is launched before a node is removed.\n\n\
+              Auto Mode NodePools have a terminationGracePeriod, so a node is replaced even if a PodDisruptionBudget \
+              blocks eviction of one of its pods. That pod is deleted early enough for its own termination grace \
+              period to end with the node's. The maximum node lifetime of 21 days has no effect during an upgrade.",
     settings: &SETTINGS,
     sources: &[
         "EKS user guide, \"Update existing cluster to new Kubernetes version\", considerations for Auto Mode",
@@ -42,7 +44,8 @@ static SETTINGS: [Setting; 5] = [
         "termination_grace_period",
         SPAN,
         "\"24h\"",
-        "From a node's deletion until its pods go past their budgets; 0s: unset, which Auto Mode's own pools are not.",
+        "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
+         terminationGracePeriod). 0s means unset; Auto Mode's built-in NodePools always set it.",
         POOLS,
     ),
     COMMAND_TIMEOUT,

@@ -31,28 +31,33 @@ pub(super) const NEXT_UPDATE: Span = Span::mins(1);
 
 static DEFAULT: Entry = Entry {
     name: "eks-managed",
-    about: "EKS managed node groups: the group grows first, all old nodes are cordoned at once, drains fail after 15 \
-            min.",
-    details: "The hidden control plane first: a new API server for each old one, which goes once the new one is \
-              healthy; one that is not in time takes all back to the old version in the same way, the API there all \
-              the while, and the update has failed. Then group by group: it grows by twice its zones, or by \
-              max_unavailable if that is more; every new node must be Ready, one at least in each zone. All old nodes \
-              are cordoned and labelled out of load balancers. As many as max_unavailable at a time, chosen at random, \
-              are drained; pods still there after the limit fail the update, or are deleted with force. A minute \
-              later, for load balancers to let go, the node is terminated and the group launches another. In the end \
-              the group shrinks to its size node by node, the oldest template in the fullest zone first (as its \
-              `scale_in` says), each labelled out of load balancers, emptied for at most 15 minutes and terminated \
-              whether or not budgets let all its pods go. What a failed update leaves stays as it is.",
+    about: "EKS managed node groups: adds nodes, cordons all old nodes at once, then drains them. The update fails if \
+            a drain exceeds 15 minutes.",
+    details: "EKS upgrades the managed control plane first. It starts a new API server for each old one and removes \
+              the old one when the new one is healthy. If a new API server is not healthy in time, EKS reverts to the \
+              old version in the same way and the update fails. The API stays available throughout.\n\n\
+              Node groups are then updated one at a time. A group grows by twice its number of zones, or by \
+              `max_unavailable` if that is larger. Every new node must become Ready, with at least one in each zone. \
+              All old nodes are then cordoned and labelled for exclusion from load balancers. EKS drains \
+              `max_unavailable` randomly chosen nodes at a time. If pods remain after `eviction_limit`, the update \
+              fails, or they are deleted if `force` is set. EKS waits a minute for load balancers to deregister the \
+              node, then terminates it, and the group launches another.\n\n\
+              Finally the group scales back to its original size, one node at a time, starting with the oldest launch \
+              template in the zone with the most nodes (see the group's `scale_in`). Each of these nodes is excluded \
+              from load balancers, drained for at most 15 minutes, and terminated even if PodDisruptionBudgets still \
+              block evictions. Nodes are not rolled back after a failed update.",
     settings: &SETTINGS,
     sources: SOURCES,
 };
 
 static MINIMAL: Entry = Entry {
     name: "eks-managed-minimal",
-    about: "EKS managed node groups without extra nodes: old ones are terminated before new ones are launched.",
-    details: "As eks-managed, but the group does not grow: as many nodes as max_unavailable at a time are cordoned, \
-              drained and terminated, and the group launches their replacements; nothing waits for one to be Ready \
-              before the next goes, since the reference promises no guard.",
+    about: "EKS managed node groups with updateStrategy MINIMAL: terminates old nodes before launching replacements, \
+            and adds no extra nodes.",
+    details: "Like eks-managed, but the node group does not grow. EKS cordons, drains and terminates `max_unavailable` \
+              nodes at a time, and the group launches their replacements. rollproof does not wait for a replacement to \
+              become Ready before draining the next node, because the EKS API reference does not guarantee that EKS \
+              does.",
     settings: &SETTINGS,
     sources: SOURCES,
 };
@@ -62,7 +67,8 @@ const SOURCES: &[&str] = &[
     "EKS user guide, \"Simplify node lifecycle with managed node groups\"",
     "EKS API reference, NodegroupUpdateConfig",
     "EKS user guide, \"Update existing cluster to new Kubernetes version\"",
-    "focaaby/ironman-eks-example, docs/example/ch11: the audit log of a node that its group terminates; the label comes first",
+    "focaaby/ironman-eks-example, docs/example/ch11: audit log showing that a node is labelled before its node group \
+     terminates it",
 ];
 const API: &str = "EKS API reference, NodegroupUpdateConfig";
 const GUIDE: &str = "EKS user guide, \"Understand each phase of node updates\"";
@@ -71,8 +77,9 @@ pub(super) const CONTROL_PLANE_TIMEOUT: Setting = setting(
     "control_plane_timeout",
     SPAN,
     "\"20m\"",
-    "A new API server must be healthy by then, or the control plane goes back to the old version.",
-    "EKS user guide, \"Update existing cluster\", which names the check, not its time; ours",
+    "Maximum time for a new API server to become healthy before EKS reverts the control plane to the old version.",
+    "rollproof: an estimate; EKS user guide, \"Update existing cluster\", describes the health check but gives no \
+     timeout",
 );
 
 static SETTINGS: [Setting; 7] = [
@@ -81,25 +88,39 @@ static SETTINGS: [Setting; 7] = [
         "max_unavailable",
         Kind::IntOrPercent,
         "1",
-        "Nodes of a group drained at a time: a count, or a percentage (maxUnavailablePercentage); at most 100.",
+        "Number of nodes in a node group drained at a time (maxUnavailable or maxUnavailablePercentage). EKS allows \
+         at most 100.",
         API,
     ),
     setting(
         "force",
         Kind::Bool,
         "false",
-        "Whether pods that budgets keep are deleted instead of failing the update.",
+        "Whether EKS deletes pods that a PodDisruptionBudget prevents it from evicting, instead of failing the \
+         update (--force).",
         GUIDE,
     ),
     CONTROL_PLANE_TIMEOUT,
-    setting("eviction_limit", SPAN, "\"15m\"", "How long a node's pods may take to go; fixed in EKS.", GUIDE),
-    setting("post_drain_wait", SPAN, "\"60s\"", "Wait for load balancers to drop the empty node; fixed in EKS.", GUIDE),
+    setting(
+        "eviction_limit",
+        SPAN,
+        "\"15m\"",
+        "Maximum time to evict all pods from one node. Not configurable in EKS.",
+        GUIDE,
+    ),
+    setting(
+        "post_drain_wait",
+        SPAN,
+        "\"60s\"",
+        "Time to wait after a drain for load balancers to deregister the node. Not configurable in EKS.",
+        GUIDE,
+    ),
     setting(
         "node_timeout",
         SPAN,
         "\"15m\"",
-        "New nodes must be Ready by then, or the update fails (NodeCreationFailure).",
-        "rollproof: the guide names the failure, not the time",
+        "Maximum time for new nodes to become Ready before the update fails with NodeCreationFailure.",
+        "rollproof: an estimate; the EKS user guide describes the failure but gives no timeout",
     ),
 ];
 

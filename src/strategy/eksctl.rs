@@ -19,12 +19,13 @@ pub static EKSCTL: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "eksctl",
-    about: "eksctl, unmanaged node groups: a new group, then the old one cordoned, drained node by node and deleted.",
-    details: "`eksctl upgrade cluster`: the hidden control plane, as in eks-managed. Then, group by group, `create \
-              nodegroup` makes as many new nodes and waits until they are Ready, and `delete nodegroup` cordons all old \
-              ones, drains them and deletes their group. A drain that is not over in time ends the command: the old \
-              nodes stay as they are, cordoned. The new group is the same pool's second generation here. Managed node \
-              groups are upgraded by EKS: see eks-managed.",
+    about: "eksctl with unmanaged node groups: creates a new group, then cordons, drains and deletes the old one.",
+    details: "`eksctl upgrade cluster` upgrades the managed control plane, as in eks-managed. Then, for each node \
+              group, `eksctl create nodegroup` creates the same number of new nodes and waits until they are Ready, \
+              and `eksctl delete nodegroup` cordons all old nodes, drains them and deletes their group. If a drain \
+              times out, the command fails and the old nodes stay cordoned.\n\n\
+              rollproof simulates the new group as new members of the same node pool. For managed node groups, which \
+              EKS upgrades itself, see eks-managed.",
     settings: &SETTINGS,
     sources: &["EKS user guide, eksctl, \"Unmanaged nodegroups\"", DRAIN, FLAGS],
 };
@@ -37,14 +38,26 @@ const EVICTION_RETRY: Span = Span::secs(10);
 static SETTINGS: [Setting; 6] = [
     START,
     CONTROL_PLANE_TIMEOUT,
-    count("parallel", (1, 25), "1", "nodes", "Nodes drained at a time (--parallel).", FLAGS),
-    setting("drain_timeout", SPAN, "\"25m\"", "A node's pods must be gone by then (--timeout).", DRAIN),
-    setting("max_grace_period", SPAN, "\"10m\"", "Longest grace period of a pod (--max-grace-period).", FLAGS),
+    count("parallel", (1, 25), "1", "nodes", "Number of nodes drained at a time (--parallel).", FLAGS),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"25m\"",
+        "Maximum time to drain one node before the command fails (--timeout).",
+        DRAIN,
+    ),
+    setting(
+        "max_grace_period",
+        SPAN,
+        "\"10m\"",
+        "Upper limit on the termination grace period of drained pods (--max-grace-period).",
+        FLAGS,
+    ),
     setting(
         "disable_eviction",
         Kind::Bool,
         "false",
-        "Whether pods are deleted past their budgets (--disable-eviction).",
+        "Whether pods are deleted instead of evicted, which bypasses PodDisruptionBudgets (--disable-eviction).",
         FLAGS,
     ),
 ];

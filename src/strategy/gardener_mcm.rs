@@ -29,15 +29,18 @@ const AGENT_DELAY: Span = Span::mins(5);
 
 static ENTRY: Entry = Entry {
     name: "gardener-mcm",
-    about: "Gardener: surge first in all pools at once, soft taints on all old nodes, drains that kill pods after two \
-            hours.",
-    details: "The control plane runs in another cluster and is hidden: replicas are replaced one at a time. A new \
-              patch version replaces no node: each node's agent puts a new kubelet in place within five minutes. A new \
-              minor version replaces all, every pool at once: old nodes get a soft taint; as many machines as \
-              max_surge come first, each Ready within the creation time-out or replaced by another; an old node is \
-              cordoned and drained, refused evictions tried every 20 s; after max_evict_retries of them, or at the \
-              drain time-out, what is left is deleted past all budgets without any grace: nobody waits for its hook, \
-              and up to 1.21 none runs. Pods with volumes, which the tool drains one after another, have none here.",
+    about: "Gardener: rolls all worker pools in parallel, adding new nodes first. Pods that are not evicted within two \
+            hours are force-deleted.",
+    details: "The control plane runs in another cluster, and its replicas are replaced one at a time. A patch upgrade \
+              replaces no nodes: each node's agent installs the new kubelet within five minutes.\n\n\
+              A minor version upgrade replaces all nodes, in all worker pools in parallel. Old nodes get a \
+              PreferNoSchedule taint. Up to `max_surge` new Machines are created first; one that is not Ready within \
+              `machine_creation_timeout` is replaced. An old node is then cordoned and drained, and rejected evictions \
+              are retried every 20 s. After `max_evict_retries` retries, or when `machine_drain_timeout` expires, the \
+              remaining pods are deleted with a grace period of 0, bypassing PodDisruptionBudgets. The drain does not \
+              wait for their preStop hooks, and up to Kubernetes 1.21 the hooks do not run.\n\n\
+              Not simulated: Gardener evicts pods with volumes one at a time; rollproof evicts them like any other \
+              pod.",
     settings: &SETTINGS,
     sources: &[
         "gardener/machine-controller-manager pkg/util/provider/drain/drain.go",
@@ -54,22 +57,41 @@ const WORKER: &str = "Gardener API, Worker.maxSurge and maxUnavailable";
 
 static SETTINGS: [Setting; 6] = [
     START,
-    setting("max_surge", Kind::IntOrPercent, "1", "Machines of a pool that may run ahead.", WORKER),
-    setting("max_unavailable", Kind::IntOrPercent, "0", "Machines of a pool that go before others come.", WORKER),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of extra Machines in a worker pool during the rollout (maxSurge).",
+        WORKER,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of Machines in a worker pool that may be unavailable during the rollout (maxUnavailable).",
+        WORKER,
+    ),
     setting(
         "machine_creation_timeout",
         SPAN,
         "\"20m\"",
-        "A machine not Ready by then is replaced by another.",
+        "Maximum time for a new Machine to become Ready before it is replaced (machineCreationTimeout).",
         OPTIONS,
     ),
-    setting("machine_drain_timeout", SPAN, "\"2h\"", "After this what is left on a node is deleted.", OPTIONS),
+    setting(
+        "machine_drain_timeout",
+        SPAN,
+        "\"2h\"",
+        "Maximum time to drain a node before its remaining pods are force-deleted (machineDrainTimeout).",
+        OPTIONS,
+    ),
     count(
         "max_evict_retries",
         (1, 100_000),
         "360",
         "retries",
-        "Refused evictions of a pod, 20 s apart, after which it is deleted.",
+        "Number of times a rejected eviction is retried, 20 s apart, before the pod is force-deleted \
+         (maxEvictRetries).",
         OPTIONS,
     ),
 ];

@@ -19,12 +19,15 @@ pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "gke-autopilot",
-    about: "GKE Autopilot: up to 20 nodes of a group at once, budgets for an hour, ten minutes of grace at most.",
-    details: "The hidden control plane first, one replica at a time. Then group by group of similar nodes (here: pool \
-              by pool): for each node a new one comes first and must be Ready; then the old one is cordoned, labelled \
-              out of load balancers, drained and deleted. A pod gets its own grace period, but no more than ten \
-              minutes, on Spot nodes 25 seconds; after an hour what a budget keeps is deleted past it. How many nodes \
-              go at a time Google decides, up to 20: here as many as `nodes_at_once` says. Nothing is rolled back.",
+    about: "GKE Autopilot: surge-upgrades up to 20 nodes of a group at a time. Respects PodDisruptionBudgets for one \
+            hour and grace periods for ten minutes.",
+    details: "GKE upgrades the managed control plane first, one replica at a time. It then upgrades one group of \
+              similar nodes at a time; rollproof treats each node pool as one group. For each old node, a new node is \
+              created and must become Ready. The old node is then cordoned, excluded from load balancers, drained and \
+              deleted.\n\n\
+              A pod's termination grace period is capped at ten minutes, or 25 seconds on Spot nodes. Pods that a \
+              PodDisruptionBudget still protects after one hour are deleted. GKE decides how many nodes to upgrade at \
+              a time, up to 20; rollproof uses `nodes_at_once`. Nothing is rolled back.",
     settings: &SETTINGS,
     sources: &[DOC, LEAVES],
 };
@@ -37,8 +40,21 @@ const SPOT_GRACE: Span = Span::secs(25);
 
 static SETTINGS: [Setting; 6] = [
     START,
-    count("nodes_at_once", (1, 20), "20", "nodes", "Nodes of a group that are upgraded together, at most.", DOC),
-    setting("spot", Kind::Bool, "false", "Whether the nodes are Spot: then pods get 25 s to end.", DOC),
+    count(
+        "nodes_at_once",
+        (1, 20),
+        "20",
+        "nodes",
+        "Maximum number of nodes in a node group that GKE upgrades at a time.",
+        DOC,
+    ),
+    setting(
+        "spot",
+        Kind::Bool,
+        "false",
+        "Whether the nodes are Spot VMs, which caps each pod's termination grace period at 25 s.",
+        DOC,
+    ),
     DRAIN_LIMIT,
     window_opens("maintenance_window_start", WINDOW),
     window_lasts("maintenance_window_duration", WINDOW),

@@ -19,13 +19,17 @@ pub static GKE_BLUE_GREEN: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "gke-blue-green",
-    about: "GKE blue-green: a whole second set of nodes, batches with soaks, an hour to change one's mind.",
-    details: "The hidden control plane first. Then pool by pool: as many green nodes as there are blue ones are created \
-              and must be Ready, all blue nodes are cordoned, blue nodes are labelled out of load balancers and drained \
-              in batches with a soak after each, budgets respected for an hour at most; the pool soaks, and the blue nodes are deleted. \
-              `rollback_after` is an operator who cancels and rolls back that long into the pool's soak, `cancel_after` \
-              one who does so in mid-drain: blue is uncordoned, green cordoned, drained past its budgets unless \
-              `respect_pdb` says otherwise, and deleted. It goes on when a maintenance window closes. Green nodes are the same pool's second generation here.",
+    about: "GKE blue-green upgrade: doubles each node pool, drains the old nodes in batches, and keeps them for an \
+            hour so that you can roll back.",
+    details: "GKE upgrades the managed control plane first, then one node pool at a time. It creates one new (green) \
+              node for each old (blue) node, waits until all are Ready, and cordons all blue nodes. Blue nodes are \
+              excluded from load balancers and drained in batches, with a soak after each batch. PodDisruptionBudgets \
+              (PDBs) are respected for at most one hour. After the node pool soak, the blue nodes are deleted. A node \
+              pool upgrade continues when the maintenance window closes.\n\n\
+              `rollback_after` simulates an operator who cancels and rolls back during the node pool soak; \
+              `cancel_after` does the same during the drains. A rollback uncordons the blue nodes, then cordons, \
+              drains and deletes the green nodes, ignoring PDBs unless `respect_pdb` is set. rollproof simulates green \
+              nodes as new members of the same node pool.",
     settings: &SETTINGS,
     sources: &[
         "GKE documentation, \"Node upgrade strategies\", blue-green upgrades",
@@ -42,38 +46,53 @@ static SETTINGS: [Setting; 11] = [
         "batch",
         Kind::IntOrPercent,
         "1",
-        "Blue nodes drained together: batchNodeCount, or batchPercentage where it is a percentage; 0: none is drained.",
+        "Number of old (blue) nodes drained in each batch (batchNodeCount or batchPercentage). 0 skips draining.",
         REST,
     ),
-    setting("batch_soak_duration", SPAN, "\"0s\"", "Wait after each batch.", REST),
-    setting("node_pool_soak_duration", SPAN, "\"1h\"", "Wait after the last batch; up to 7 days.", REST),
+    setting(
+        "batch_soak_duration",
+        SPAN,
+        "\"0s\"",
+        "Time to wait after draining each batch of nodes (batchSoakDuration).",
+        REST,
+    ),
+    setting(
+        "node_pool_soak_duration",
+        SPAN,
+        "\"1h\"",
+        "Time to wait after the last batch before deleting the old (blue) nodes (nodePoolSoakDuration). GKE allows \
+         up to 7 days.",
+        REST,
+    ),
     DRAIN_LIMIT,
     setting(
         "node_timeout",
         SPAN,
         "\"0s\"",
-        "The green nodes must be Ready by then, or the operation fails; 0s: it waits.",
-        "rollproof: not documented",
+        "Maximum time for the new (green) nodes to become Ready before the upgrade fails. 0s waits indefinitely.",
+        "rollproof: GKE does not document a timeout",
     ),
     setting(
         "rollback_after",
         SPAN,
         "\"0s\"",
-        "The operator rolls back so long into the pool's soak; 0s: never.",
-        "rollproof: an operator's decision, made beforehand",
+        "Simulates an operator rolling back the upgrade this long after the node pool soak starts. 0s disables the \
+         rollback.",
+        "rollproof: no manual rollback unless the scenario schedules one",
     ),
     setting(
         "cancel_after",
         SPAN,
         "\"0s\"",
-        "The operator cancels and rolls back so long after the first drain began; 0s: never.",
-        "rollproof: an operator's decision, made beforehand",
+        "Simulates an operator cancelling and rolling back the upgrade this long after the first drain starts. 0s \
+         disables the rollback.",
+        "rollproof: no manual rollback unless the scenario schedules one",
     ),
     setting(
         "respect_pdb",
         Kind::Bool,
         "false",
-        "Whether a rollback respects budgets while it drains the green nodes (--respect-pdb).",
+        "Whether a rollback respects PodDisruptionBudgets while draining the new (green) nodes (--respect-pdb).",
         "gcloud container node-pools rollback",
     ),
     window_opens("maintenance_window_start", WINDOW),

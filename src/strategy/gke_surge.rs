@@ -17,13 +17,16 @@ pub static GKE_SURGE: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "gke-surge",
-    about: "GKE's default: new nodes first, drains that respect budgets for an hour at most.",
-    details: "The hidden control plane first, one replica at a time in no defined order; a single replica (a zonal \
-              cluster) leaves the API unavailable meanwhile. Then pool by pool: as many new nodes as max_surge are \
-              created, in the zone of the node they replace, and must be Ready; as many old nodes as max_surge and \
-              max_unavailable together are cordoned, labelled out of load balancers and drained, in no defined order; \
-              after the limit what is left is deleted past all budgets and the node goes. When a maintenance window closes, nodes under way are \
-              finished and the rest waits for the next. Nothing is rolled back.",
+    about: "GKE surge upgrade (GKE's default): adds new nodes, then drains old ones. Respects PodDisruptionBudgets for \
+            at most one hour per node.",
+    details: "GKE upgrades the managed control plane first, one replica at a time in no defined order. In a zonal \
+              cluster, which has a single replica, the API is unavailable during this step.\n\n\
+              Node pools are then upgraded one at a time. Up to `max_surge` new nodes are created, each in the zone of \
+              the node it replaces, and must become Ready. Up to `max_surge` + `max_unavailable` old nodes at a time \
+              are cordoned, excluded from load balancers and drained, in no defined order. After `drain_limit`, the \
+              remaining pods are deleted regardless of PodDisruptionBudgets and the node is removed.\n\n\
+              When the maintenance window closes, nodes in progress are finished and the rest wait for the next \
+              window. Nothing is rolled back.",
     settings: &SETTINGS,
     sources: &[
         "GKE documentation, \"Node upgrade strategies\"",
@@ -38,7 +41,7 @@ const DOC: &str = "GKE REST reference, UpgradeSettings";
 /// What takes a node that is about to be drained out of load balancers whose backends are network endpoint groups;
 /// older ones, of instance groups, keep it.
 pub(super) const LEAVES: &str =
-    "kubernetes/ingress-gce pull 1615: nodes labelled operation.gke.io/type=drain are no backends";
+    "kubernetes/ingress-gce pull 1615: load balancers exclude nodes labelled operation.gke.io/type=drain";
 
 /// Where maintenance windows are documented.
 pub(super) const WINDOW: &str = "GKE documentation, \"Maintenance windows and exclusions\"";
@@ -51,14 +54,28 @@ pub(super) const DRAIN_LIMIT: Setting = setting(
     "drain_limit",
     SPAN,
     "\"1h\"",
-    "How long budgets and grace periods are respected on a node; fixed in GKE.",
+    "Maximum time for which a node drain respects PodDisruptionBudgets and termination grace periods. Not \
+     configurable in GKE.",
     "GKE documentation, \"Node upgrade strategies\"",
 );
 
 static SETTINGS: [Setting; 7] = [
     START,
-    setting("max_surge", Kind::IntOrPercent, "1", "New nodes of a pool that may run ahead of those they replace.", DOC),
-    setting("max_unavailable", Kind::IntOrPercent, "0", "Nodes of a pool that go before their replacement comes.", DOC),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of extra nodes in a node pool during the upgrade (maxSurge).",
+        DOC,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of nodes in a node pool that may be removed before their replacements are Ready \
+         (maxUnavailable).",
+        DOC,
+    ),
     DRAIN_LIMIT,
     window_opens("maintenance_window_start", WINDOW),
     window_lasts("maintenance_window_duration", WINDOW),
@@ -66,8 +83,8 @@ static SETTINGS: [Setting; 7] = [
         "node_timeout",
         SPAN,
         "\"0s\"",
-        "A new node must be Ready by then, or the operation fails; 0s: it waits, as the documentation says nothing.",
-        "rollproof: not documented",
+        "Maximum time for a new node to become Ready before the upgrade fails. 0s waits indefinitely.",
+        "rollproof: GKE does not document a timeout",
     ),
 ];
 

@@ -110,7 +110,12 @@ impl Actor for Hops {
                 return wait;
             }
             orders.ended = None;
-            orders.remarks.push(format!("hop {} of {} is done: {}", self.at + 1, self.goals.len(), seen.goal.plane));
+            orders.remarks.push(format!(
+                "upgrade step {} of {} finished at version {}",
+                self.at + 1,
+                self.goals.len(),
+                seen.goal.plane
+            ));
             (self.at, self.base) = (self.at + 1, self.next);
             self.actor = self.fresh.clone();
             answers.clear();

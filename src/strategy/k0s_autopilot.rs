@@ -22,14 +22,14 @@ const ATTEMPT: Span = Span::secs(120);
 
 static ENTRY: Entry = Entry {
     name: "k0s-autopilot",
-    about: "k0s autopilot: controllers one at a time while all are ready, then workers, drained for two minutes at a \
-            try.",
-    details: "A controller is updated once the API servers of all controllers answer /ready: its new binary is \
-              fetched, and all its processes restart together, as they are one. When all controllers are done workers \
-              follow in no defined order, as many at a time as the plan says, whatever their pools: fetched, cordoned, \
-              drained, restarted, their containers running on, and uncordoned. A drain that passes two minutes is \
-              tried again, for ever, the node cordoned. Controllers that are workers, too, would be drained like \
-              those; here they run no apps.",
+    about: "k0s autopilot: updates controllers one at a time, then drains and updates workers. Drains are retried \
+            indefinitely in two-minute attempts.",
+    details: "A controller is updated only when the API servers of all controllers answer /ready. It downloads the new \
+              k0s binary, and all its components restart together.\n\n\
+              Workers follow in no defined order, `workers_at_once` at a time across all node pools. Each worker \
+              downloads the binary, is cordoned and drained, restarts k0s without stopping its containers, and is \
+              uncordoned. A drain that exceeds two minutes is retried indefinitely while the node stays cordoned.\n\n\
+              Not simulated: controllers that also run workloads, which k0s drains like workers.",
     settings: &SETTINGS,
     sources: &[
         DOC,
@@ -42,8 +42,21 @@ const DOC: &str = "k0sproject/k0s docs/autopilot.md";
 
 static SETTINGS: [Setting; 3] = [
     START,
-    count("workers_at_once", (1, 5000), "1", "nodes", "Workers at a time (limits.concurrent).", DOC),
-    setting("download", SPAN, "\"30s\"", "Time to fetch the binary on a node.", "rollproof: an estimate"),
+    count(
+        "workers_at_once",
+        (1, 5000),
+        "1",
+        "nodes",
+        "Number of worker nodes updated at a time (limits.concurrent).",
+        DOC,
+    ),
+    setting(
+        "download",
+        SPAN,
+        "\"30s\"",
+        "Time that a node takes to download the k0s binary.",
+        "rollproof: an estimate",
+    ),
 ];
 
 fn plan(values: &Values) -> Plan {

@@ -26,15 +26,19 @@ pub(super) const POLLING: Span = Span::secs(10);
 
 static ENTRY: Entry = Entry {
     name: "karpenter-drift",
-    about: "Karpenter: drifted nodes one by one within a budget, each replaced before it goes; it never gives up.",
-    details: "The hidden control plane first. Then all NodePools at once, each within its own budget: nodes without \
-              pods first, then as listed; as many at a time as the budget allows, nodes that are not Ready taking a \
-              place. A node with a pod that its PodDisruptionBudget would not let go now is passed over, look after \
-              look, unless terminationGracePeriod is set: the others go on. A node is tainted, its replacement is \
-              launched and must be initialized within the command's time-out, or the command is rolled back: the taint \
-              goes, the node is tried again, the replacement stays. Then the node leaves load balancers and is \
-              drained, critical pods last, without a limit, unless terminationGracePeriod sets one: then a pod goes past \
-              its budget its own grace period before the end. One replacement for one node here; the tool computes what pods need.",
+    about: "Karpenter drift: replaces drifted nodes within the NodePool's disruption budget, launching each \
+            replacement first. Retries indefinitely.",
+    details: "The managed control plane is upgraded first. All NodePools are then processed in parallel, each within \
+              its own disruption budget. Nodes that are not Ready count against that budget. Empty nodes are replaced \
+              first, then the others in list order. Unless terminationGracePeriod is set, Karpenter skips a node for \
+              as long as a PodDisruptionBudget (PDB) blocks eviction of one of its pods, and continues with other \
+              nodes.\n\n\
+              Karpenter taints a node and launches its replacement. If the replacement is not initialized within \
+              `command_timeout`, Karpenter removes the taint, keeps the replacement and retries the node later. \
+              Otherwise the node is removed from load balancers and drained, critical pods last. The drain has no \
+              timeout unless terminationGracePeriod is set. In that case, a pod blocked by a PDB is deleted early \
+              enough for its own termination grace period to end with the node's.\n\n\
+              rollproof launches one replacement per node, whereas Karpenter computes the capacity that the pods need.",
     settings: &SETTINGS,
     sources: &[
         "karpenter pkg/controllers/disruption/{controller,drift,queue}.go",
@@ -50,40 +54,50 @@ pub(super) const BUDGET: Setting = setting(
     "budget",
     Kind::IntOrPercent,
     "\"10%\"",
-    "Nodes of a pool under disruption at a time; shares round up; 0: none, ever.",
+    "NodePool disruption budget: the maximum number of nodes disrupted at a time (disruption.budgets.nodes). \
+     Percentages round up. 0 blocks all node replacements.",
     BUDGETS,
 );
 pub(super) const COMMAND_TIMEOUT: Setting = setting(
     "command_timeout",
     SPAN,
     "\"10m\"",
-    "Replacements must be initialized by then; at least 10 min, more with thousands of candidates.",
+    "Maximum time for a replacement node to initialize before Karpenter abandons the attempt. Karpenter allows at \
+     least 10 minutes, and more when there are thousands of candidate nodes.",
     "karpenter pkg/controllers/disruption/queue.go",
 );
 
 static SETTINGS: [Setting; 7] = [
     START,
     BUDGET,
-    setting("scheduled_budget", Kind::IntOrPercent, "0", "The budget while its schedule is active.", BUDGETS),
+    setting(
+        "scheduled_budget",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of nodes disrupted at a time during the daily period set by `schedule` and `duration`.",
+        BUDGETS,
+    ),
     setting(
         "schedule",
         Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
         "\"0s\"",
-        "When the scheduled budget becomes active on each day; the run starts at midnight, UTC as in the tool.",
+        "Time of day (UTC) at which `scheduled_budget` becomes active. The simulation starts at midnight.",
         BUDGETS,
     ),
     setting(
         "duration",
         Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) },
         "\"0s\"",
-        "How long it stays active; the least of all active budgets counts. 0s: there is none.",
+        "How long `scheduled_budget` stays active each day. The smallest active disruption budget applies. 0s \
+         disables the scheduled budget.",
         BUDGETS,
     ),
     setting(
         "termination_grace_period",
         SPAN,
         "\"0s\"",
-        "From a node's deletion until its pods go past their budgets; 0s: unset, it waits for ever.",
+        "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
+         terminationGracePeriod). 0s means unset: the drain waits indefinitely.",
         "karpenter pkg/apis/v1/nodepool.go, TerminationGracePeriod",
     ),
     COMMAND_TIMEOUT,

@@ -17,12 +17,14 @@ pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "karpenter-expiration",
-    about: "Karpenter: nodes older than expireAfter (720 h) are deleted, all of one age at once, no budget asked.",
-    details: "The hidden control plane first. Then nodes come of age: those that were launched together expire together. \
-              Each is tainted and drained through PodDisruptionBudgets, critical pods last; no disruption budget of the \
-              NodePool holds it back, and no replacement is waited for: one is launched for the pods that find no room. \
-              Without terminationGracePeriod a pod that its budget keeps holds the node for ever. One replacement for \
-              one node here.",
+    about: "Karpenter expiration: deletes nodes older than expireAfter (720 h), ignoring NodePool disruption budgets. \
+            Nodes of the same age expire together.",
+    details: "The managed control plane is upgraded first. Nodes then expire, and nodes that were launched together \
+              expire together. Each node is tainted and drained, critical pods last. The drain respects \
+              PodDisruptionBudgets (PDBs), but NodePool disruption budgets do not apply. Karpenter does not wait for a \
+              replacement node; it launches one for the pods that cannot be scheduled. Without terminationGracePeriod, \
+              a PDB that blocks an eviction keeps the node indefinitely.\n\n\
+              rollproof launches one replacement per node.",
     settings: &SETTINGS,
     sources: &[EXPIRATION, "karpenter pkg/controllers/node/termination"],
 };
@@ -35,14 +37,15 @@ static SETTINGS: [Setting; 3] = [
         "of_one_age",
         Kind::IntOrPercent,
         "\"100%\"",
-        "Nodes of a pool that expire together: those that were launched together.",
-        "karpenter pkg/controllers/nodeclaim/expiration/controller.go: by the time of creation alone",
+        "Number of nodes in a NodePool that were launched together and therefore expire together.",
+        "karpenter pkg/controllers/nodeclaim/expiration/controller.go: expiration depends only on the creation time",
     ),
     setting(
         "termination_grace_period",
         SPAN,
         "\"0s\"",
-        "From a node's deletion until its pods go past their budgets; 0s: unset, it waits for ever.",
+        "Maximum time from a node's deletion until its pods are removed regardless of PodDisruptionBudgets (NodePool \
+         terminationGracePeriod). 0s means unset: the drain waits indefinitely.",
         "karpenter pkg/apis/v1/nodepool.go, TerminationGracePeriod",
     ),
 ];

@@ -27,13 +27,16 @@ const ETCD_LOOKS: (Span, Span) = (Span::secs(15), Span::secs(135));
 
 static ENTRY: Entry = Entry {
     name: "kubeadm",
-    about: "kubeadm upgrade, master by master and then worker by worker, each drained for its kubelet.",
-    details: "On a master: the control plane must be healthy, images are pulled, then the manifests of etcd, API server, \
-              controller manager and scheduler are replaced in turn, each pod Ready within upgradeManifests; a failure \
-              moves the manifests of this master back and ends the command. Nothing moves etcd's leader first, and \
-              the local API server keeps its clients while its etcd is down. Then, on every node: cordon, drain as \
-              the manual types it, new kubelet, Ready, uncordon. kube-proxy and cluster DNS, which kubeadm upgrades as \
-              add-ons, are left as they are.",
+    about: "kubeadm upgrade: upgrades control-plane nodes and then workers in place, one at a time, draining each node \
+            before its kubelet upgrade.",
+    details: "On each control-plane node, kubeadm checks that the control plane is healthy and pulls the images. It \
+              then replaces the static pod manifests of etcd, kube-apiserver, kube-controller-manager and \
+              kube-scheduler in turn. Each pod must become Ready within `upgrade_manifests`; otherwise kubeadm \
+              restores this node's manifests and fails. kubeadm does not move etcd leadership first, and the local API \
+              server keeps its clients while its etcd member is down.\n\n\
+              Then, on every node, the operator follows the Kubernetes documentation: cordon, drain, upgrade the \
+              kubelet, wait for Ready, uncordon.\n\n\
+              Not simulated: kubeadm's upgrade of the kube-proxy and cluster DNS add-ons.",
     settings: &SETTINGS,
     sources: &[
         "kubernetes cmd/kubeadm/app/phases/upgrade/staticpods.go, health.go, policy.go",
@@ -46,30 +49,48 @@ const DOC: &str = "Kubernetes documentation, \"Upgrading kubeadm clusters\"";
 
 static SETTINGS: [Setting; 10] = [
     START,
-    setting("upgrade_manifests", SPAN, "\"5m\"", "A swapped static pod must be Ready by then.", API),
+    setting(
+        "upgrade_manifests",
+        SPAN,
+        "\"5m\"",
+        "Maximum time for an upgraded static pod to become Ready (timeouts.upgradeManifests).",
+        API,
+    ),
     setting(
         "etcd_upgrade",
         Kind::Bool,
         "true",
-        "Whether etcd's manifest is replaced, too (--etcd-upgrade); it is left alone where its version stays.",
+        "Whether kubeadm also upgrades etcd (--etcd-upgrade). etcd is not restarted if its version does not change.",
         "kubernetes cmd/kubeadm/app/cmd/upgrade/apply.go",
     ),
     setting(
         "pull_images",
         SPAN,
         "\"90s\"",
-        "Time to pull the images before the first manifest is replaced; the tool says a minute or two.",
-        "kubeadm's own message while it pulls",
+        "Time taken to pull the control-plane images before the first static pod manifest is replaced.",
+        "kubeadm's message while it pulls images, which says to expect a minute or two",
     ),
-    setting("drain_timeout", SPAN, "\"0s\"", "kubectl drain --timeout; 0s for none.", "kubectl pkg/cmd/drain/drain.go"),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+        "kubectl pkg/cmd/drain/drain.go",
+    ),
     FORCE,
     DELETE_EMPTYDIR_DATA,
-    setting("install", SPAN, "\"20s\"", "Time to install packages on a drained node.", "rollproof: an estimate"),
+    setting(
+        "install",
+        SPAN,
+        "\"20s\"",
+        "Time taken to install the new packages on a drained node.",
+        "rollproof: an estimate",
+    ),
     setting(
         "kubelet_health_check",
         SPAN,
         "\"4m\"",
-        "A node must be Ready within this of its kubelet's restart; then the operator stops.",
+        "Maximum time for a node to become Ready after its kubelet restarts. The upgrade stops if this is exceeded.",
         API,
     ),
     count(
@@ -77,7 +98,7 @@ static SETTINGS: [Setting; 10] = [
         (1, 5000),
         "1",
         "nodes",
-        "Workers upgraded at a time; a few at most, says the manual.",
+        "Number of worker nodes upgraded at a time. The Kubernetes documentation recommends at most a few.",
         DOC,
     ),
 ];

@@ -31,10 +31,11 @@ const BUSIEST: &str = "busiest";
 
 static ENTRY: Entry = Entry {
     name: "kubectl-drain",
-    about: "kubectl drain: cordons nodes and evicts all their pods at once; nothing is upgraded.",
-    details: "All named nodes are cordoned, then drained one after another: every pod is evicted at once, a refusal \
-              (429) is tried again every 5 s, and the command returns when all pods are gone, which it looks at every \
-              second. The nodes stay cordoned. Nothing is upgraded, whatever `cluster.version.to` says.",
+    about: "kubectl drain: cordons the selected nodes and evicts their pods. Upgrades nothing.",
+    details: "Cordons all nodes listed in `nodes`, then drains them one at a time. All pods of a node are evicted in \
+              parallel, and rejected evictions (HTTP 429) are retried every 5 s. kubectl checks every second whether \
+              the pods have been deleted, and exits when all are. The nodes stay cordoned. Nothing is upgraded, \
+              regardless of `cluster.version.to`.",
     settings: &[
         START,
         COMMAND_TIME,
@@ -42,16 +43,16 @@ static ENTRY: Entry = Entry {
         RETRY_TIME,
         Setting {
             key: "nodes",
-            about: "Nodes by label, such as `workers-1`, comma-separated; `busiest` is the worker that has most pods \
-                    when the command starts, the first of them by label.",
+            about: "Comma-separated names of the nodes to drain, such as `workers-1`. `busiest` selects the worker \
+                    with the most pods when the command starts; ties are broken by name.",
             kind: Kind::Text,
             default: "\"busiest\"",
             unit: "",
-            source: "rollproof: a node without pods shows nothing",
+            source: "rollproof: draining an empty node would test nothing",
         },
         Setting {
             key: "drain_timeout",
-            about: "Deadline of each drain; 0s, as in kubectl, for none.",
+            about: "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
             kind: Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) },
             default: "\"0s\"",
             unit: "",
@@ -59,7 +60,8 @@ static ENTRY: Entry = Entry {
         },
         Setting {
             key: "ignore_daemonsets",
-            about: "Leaves DaemonSets' pods alone; without it a node that has any is cordoned and not drained.",
+            about: "Whether the drain ignores DaemonSet pods (--ignore-daemonsets). If false, a node with DaemonSet \
+                    pods is cordoned but not drained.",
             kind: Kind::Bool,
             default: "false",
             unit: "",
@@ -149,7 +151,7 @@ impl Drainer {
 
     fn begin(&mut self, turn: &mut Turn<'_, '_>) {
         if turn.seen.api.is_err() {
-            return self.finish(Err("kubectl cannot reach the API and gives up".to_owned()), turn);
+            return self.finish(Err("kubectl drain failed: the API server is unreachable".to_owned()), turn);
         }
         let mut nodes = Vec::new();
         for label in &self.nodes {

@@ -20,12 +20,14 @@ pub static KUBEONE: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "kubeone",
-    about: "KubeOne: each master drained before kubeadm, 30 s between two; then surge rolls that evict for two hours.",
-    details: "`kubeone apply --upgrade-machine-deployments`. Each master is cordoned and drained first, without a \
-              deadline; kubeadm replaces its static pods, its kubelet restarts, it is uncordoned, and after half a minute \
-              the next has its turn: nothing is asked. Then every MachineDeployment gets the new version: by the \
-              arithmetic of a Deployment new machines come first, old ones are cordoned and drained, and one that budgets \
-              have kept for skip_eviction_after is deleted as it is.",
+    about: "KubeOne: drains and upgrades control-plane nodes with kubeadm, 30 s apart, then rolls the \
+            MachineDeployments. Worker drains are abandoned after two hours.",
+    details: "Simulates `kubeone apply --upgrade-machine-deployments`. Each control-plane node is cordoned and \
+              drained, with no timeout. kubeadm then replaces its static pods, the kubelet restarts and the node is \
+              uncordoned. KubeOne waits 30 s and starts the next node without a further health check.\n\n\
+              Every MachineDeployment then rolls like a Deployment: new Machines are created first, then old ones are \
+              cordoned and drained. If PodDisruptionBudgets block a drain for `skip_eviction_after`, the Machine is \
+              deleted with its remaining pods.",
     settings: &SETTINGS,
     sources: &[
         "kubermatic/kubeone pkg/tasks/{upgrade_leader,upgrade_follower,machine_deployments}.go, pkg/nodeutils/drain.go",
@@ -34,16 +36,42 @@ static ENTRY: Entry = Entry {
 };
 
 const CONTROLLER: &str = "kubermatic/machine-controller cmd/machine-controller/main.go, -skip-eviction-after";
-const STRATEGY: &str = "MachineDeployment, strategy.rollingUpdate: as in Cluster API, where it comes from";
+const STRATEGY: &str =
+    "MachineDeployment strategy.rollingUpdate, which is derived from Cluster API and has the same defaults";
 /// Wait after each master. Source: kubermatic/kubeone pkg/tasks, timeoutNodeUpgrade.
 const AFTER_MASTER: Span = Span::secs(30);
 
 static SETTINGS: [Setting; 5] = [
     START,
-    setting("install", SPAN, "\"20s\"", "Time to install packages on a drained master.", "rollproof: an estimate"),
-    setting("max_surge", Kind::IntOrPercent, "1", "Machines that may run ahead; shares round up.", STRATEGY),
-    setting("max_unavailable", Kind::IntOrPercent, "0", "Machines that go before others come.", STRATEGY),
-    setting("skip_eviction_after", SPAN, "\"2h\"", "After this a machine is deleted with the pods on it.", CONTROLLER),
+    setting(
+        "install",
+        SPAN,
+        "\"20s\"",
+        "Time taken to install the new packages on a drained control-plane node.",
+        "rollproof: an estimate",
+    ),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of extra Machines in a MachineDeployment during the rollout (maxSurge). Percentages round up.",
+        STRATEGY,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "0",
+        "Maximum number of Machines in a MachineDeployment that may be unavailable during the rollout \
+         (maxUnavailable).",
+        STRATEGY,
+    ),
+    setting(
+        "skip_eviction_after",
+        SPAN,
+        "\"2h\"",
+        "Maximum time to drain a node before its Machine is deleted with the remaining pods (-skip-eviction-after).",
+        CONTROLLER,
+    ),
 ];
 
 fn plan(values: &Values) -> Plan {

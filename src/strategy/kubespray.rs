@@ -25,18 +25,21 @@ const MANIFESTS: Span = Span::mins(5);
 
 static ENTRY: Entry = Entry {
     name: "kubespray",
-    about: "Kubespray's upgrade playbook: masters one by one, then workers in batches, each node drained for all its \
-            parts.",
-    details: "Each master is cordoned and drained; its kubelet restarts in the new version, and only then kubeadm \
-              replaces the manifests of its API server, controller manager and scheduler: between the two the kubelet \
-              is newer than the API server it talks to, which the skew policy forbids where the minor changes. After a \
-              play of network plugins, which takes time and changes nothing here, workers follow in batches, of all \
-              pools together, each finished before the next; the nodes of a batch go in step, task by task: all are \
-              cordoned before the first is drained, and none comes back before the slowest. A drain that fails is \
-              tried again, each attempt with its own time-out and a grace period of its own in place of the pods'; the \
-              first node that fails for good is uncordoned and ends the playbook for all (any_errors_fatal), or goes \
-              on undrained. etcd, which the playbook restarts on all members at once where its own version changes, \
-              the container engine, network plugins and hooks are left as they are.",
+    about: "Kubespray upgrade playbook: drains and upgrades control-plane nodes one at a time, then workers in \
+            batches, all in place.",
+    details: "Each control-plane node is cordoned and drained. Its kubelet restarts at the new version before kubeadm \
+              replaces the manifests of kube-apiserver, kube-controller-manager and kube-scheduler. In between, the \
+              kubelet is newer than its API server, which violates the version skew policy in a minor version upgrade. \
+              The network plugin play runs next; rollproof simulates only its duration.\n\n\
+              Workers are then upgraded in batches, across all node pools. Each batch finishes before the next starts. \
+              Ansible runs each task on the whole batch: all its nodes are cordoned before any is drained, and none is \
+              uncordoned before the slowest is done.\n\n\
+              A failed drain is retried. Each attempt has its own timeout, and `drain_grace_period` overrides the \
+              pods' termination grace periods. By default, a node whose last attempt fails is uncordoned and the \
+              playbook stops on all nodes (any_errors_fatal). With `upgrade_node_fail_if_drain_fails = false`, the \
+              node is upgraded undrained instead.\n\n\
+              Not simulated: upgrades of the container engine and network plugins, playbook hooks, and the etcd \
+              upgrade (the playbook restarts all members at once when the etcd version changes).",
     settings: &SETTINGS,
     sources: &[
         "kubespray playbooks/upgrade_cluster.yml",
@@ -53,49 +56,77 @@ static SETTINGS: [Setting; 13] = [
         "serial",
         Kind::IntOrPercent,
         "\"20%\"",
-        "Workers of a batch, of all workers together; shares round down, to at least one.",
+        "Number of worker nodes in each batch, counted across all node pools (Ansible serial). Percentages round \
+         down, to a minimum of 1.",
         "kubespray playbooks/upgrade_cluster.yml",
     ),
-    setting("drain_nodes", Kind::Bool, "true", "Whether nodes are drained; else only cordoned.", DEFAULTS),
-    setting("drain_grace_period", SPAN, "\"300s\"", "Grace period of evicted pods, whatever theirs is.", DEFAULTS),
-    setting("drain_timeout", SPAN, "\"360s\"", "Deadline of one attempt to drain.", DEFAULTS),
-    count("drain_retries", (0, 1000), "3", "attempts", "Attempts after the first that fails.", DEFAULTS),
-    setting("drain_retry_delay", SPAN, "\"10s\"", "Between two attempts (drain_retry_delay_seconds).", DEFAULTS),
+    setting(
+        "drain_nodes",
+        Kind::Bool,
+        "true",
+        "Whether nodes are drained before they are upgraded. If false, they are only cordoned.",
+        DEFAULTS,
+    ),
+    setting(
+        "drain_grace_period",
+        SPAN,
+        "\"300s\"",
+        "Termination grace period given to evicted pods, overriding their own.",
+        DEFAULTS,
+    ),
+    setting("drain_timeout", SPAN, "\"360s\"", "Maximum duration of one attempt to drain a node.", DEFAULTS),
+    count("drain_retries", (0, 1000), "3", "attempts", "Number of times a failed drain is retried.", DEFAULTS),
+    setting(
+        "drain_retry_delay",
+        SPAN,
+        "\"10s\"",
+        "Time to wait between attempts to drain a node (drain_retry_delay_seconds).",
+        DEFAULTS,
+    ),
     setting(
         "drain_fallback_enabled",
         Kind::Bool,
         "false",
-        "Whether pods that are left after the last attempt are deleted past their budgets.",
+        "Whether pods that remain after the last drain attempt are deleted, bypassing PodDisruptionBudgets.",
         DEFAULTS,
     ),
     setting(
         "upgrade_node_uncordon_after_drain_failure",
         Kind::Bool,
         "true",
-        "Whether a node whose drain has failed for good is uncordoned.",
+        "Whether a node is uncordoned after its last drain attempt fails.",
         DEFAULTS,
     ),
     setting(
         "upgrade_node_fail_if_drain_fails",
         Kind::Bool,
         "true",
-        "Whether such a node ends the playbook; else it is upgraded with its pods.",
+        "Whether the playbook stops when a node cannot be drained. If false, the node is upgraded with its pods \
+         still running.",
         DEFAULTS,
     ),
-    setting("upgrade_node_pause", SPAN, "\"0s\"", "Wait before each node (upgrade_node_pause_seconds).", DEFAULTS),
+    setting(
+        "upgrade_node_pause",
+        SPAN,
+        "\"0s\"",
+        "Time to wait before upgrading each node (upgrade_node_pause_seconds).",
+        DEFAULTS,
+    ),
     setting(
         "install",
         SPAN,
         "\"60s\"",
-        "Time that the tasks of a node take before its kubelet restarts.",
+        "Time that the playbook's tasks take on a node before its kubelet restarts.",
         "rollproof: an estimate",
     ),
     setting(
         "between_plays",
         SPAN,
         "\"2m\"",
-        "Time that the play of network plugins takes on all nodes, between masters and workers.",
-        "rollproof: an estimate of kubespray playbooks/upgrade_cluster.yml, roles network_plugin and policy_controller",
+        "Duration of the network plugin play, which runs after the control-plane nodes are upgraded and before the \
+         workers.",
+        "rollproof: an estimate based on kubespray playbooks/upgrade_cluster.yml, roles network_plugin and \
+         policy_controller",
     ),
 ];
 

@@ -23,14 +23,17 @@ const AGENT_LOOKS: (Span, Span) = (Span::secs(30), Span::secs(90));
 
 static ENTRY: Entry = Entry {
     name: "kured",
-    about: "kured: nodes reboot one after another, as a lock lets their own agents; no version changes.",
-    details: "Every node, masters too, has an agent that looks each period from a random moment on whether the node \
-              needs a reboot; here all do. With the lock it cordons, drains (refused evictions are tried again without \
-              a delay, without a deadline), reboots, and once the node is back uncordons and lets the lock go; nobody \
-              looks at workloads. Reboots begin within a window of the day. A drain that fails for another reason is undone: the node is uncordoned, the lock is \
-              free, and the agent tries at a later look, unless force_reboot reboots all the same. A node that does \
-              not come back keeps the lock, and the plan waits for ever; with `lock_ttl` the next node goes on all the \
-              same. Days of the week, alerts and pods that block reboots are left out.",
+    about: "kured: drains and reboots nodes one at a time, coordinated by a cluster-wide lock. Does not change the \
+            Kubernetes version.",
+    details: "A kured agent runs on every node, including control-plane nodes. Starting at a random offset, it checks \
+              once per `period` whether its node needs a reboot; in the simulation, every node does. The agent that \
+              holds the lock cordons, drains and reboots its node. By default the drain has no timeout, and rejected \
+              evictions are retried immediately. When the node is back, the agent uncordons it and releases the lock \
+              without checking workload health. Reboots start only between `start_time` and `end_time`.\n\n\
+              If a drain fails, the agent uncordons the node, releases the lock and retries at a later check, unless \
+              `force_reboot` is set. A node that does not come back keeps the lock and blocks all further reboots, \
+              unless `lock_ttl` is set.\n\n\
+              Not simulated: reboot days, and reboots blocked by alerts or pods.",
     settings: &SETTINGS,
     sources: &["kured cmd/kured/main.go", "kured pkg/daemonsetlock"],
 };
@@ -41,36 +44,89 @@ const FLAGS: &str = "kured cmd/kured/main.go";
 
 static SETTINGS: [Setting; 13] = [
     START,
-    setting("period", PERIOD, "\"1h\"", "Between two looks of one agent.", FLAGS),
-    count("concurrency", (1, 5000), "1", "nodes", "Nodes that may hold the lock.", FLAGS),
-    setting("drain_timeout", SPAN, "\"0s\"", "Deadline of a drain; 0s for none.", FLAGS),
-    setting("drain_delay", SPAN, "\"0s\"", "Wait before a drain.", FLAGS),
-    setting("reboot_delay", SPAN, "\"0s\"", "Wait between a drain and the reboot.", FLAGS),
-    setting("lock_release_delay", SPAN, "\"0s\"", "Wait before the lock goes.", FLAGS),
+    setting(
+        "period",
+        PERIOD,
+        "\"1h\"",
+        "Interval at which each kured agent checks whether its node needs a reboot (--period).",
+        FLAGS,
+    ),
+    count(
+        "concurrency",
+        (1, 5000),
+        "1",
+        "nodes",
+        "Maximum number of nodes that hold the reboot lock at a time (--concurrency).",
+        FLAGS,
+    ),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time to drain one node (--drain-timeout). 0s waits indefinitely.",
+        FLAGS,
+    ),
+    setting("drain_delay", SPAN, "\"0s\"", "Time to wait before draining a node (--drain-delay).", FLAGS),
+    setting(
+        "reboot_delay",
+        SPAN,
+        "\"0s\"",
+        "Time to wait after draining a node before rebooting it (--reboot-delay).",
+        FLAGS,
+    ),
+    setting(
+        "lock_release_delay",
+        SPAN,
+        "\"0s\"",
+        "Time to wait after a reboot before releasing the reboot lock (--lock-release-delay).",
+        FLAGS,
+    ),
     setting(
         "lock_ttl",
         SPAN,
         "\"0s\"",
-        "After so long a lock counts as free, though its node has not come back; 0s: never.",
+        "Time after which the reboot lock expires even if its node has not come back (--lock-ttl). 0s means it never \
+         expires.",
         FLAGS,
     ),
-    setting("start_time", DAY, "\"0s\"", "Reboots begin from this time of day on; the run starts at midnight.", FLAGS),
-    setting("end_time", DAY, "\"24h\"", "And up to this one; before start_time: of the next day.", FLAGS),
+    setting(
+        "start_time",
+        DAY,
+        "\"0s\"",
+        "Earliest time of day at which a reboot may start (--start-time). The simulation starts at midnight.",
+        FLAGS,
+    ),
+    setting(
+        "end_time",
+        DAY,
+        "\"24h\"",
+        "Latest time of day at which a reboot may start (--end-time). A value before `start_time` refers to the next \
+         day.",
+        FLAGS,
+    ),
     setting(
         "skip_wait_for_delete_timeout",
         SPAN,
         "\"0s\"",
-        "Pods whose deletion is older than this are not waited for; 0s: all are.",
+        "Time after a pod's deletion at which the drain stops waiting for it (--skip-wait-for-delete-timeout). 0s \
+         waits for every pod.",
         FLAGS,
     ),
     setting(
         "prefer_no_schedule_taint",
         Kind::Bool,
         "false",
-        "Whether nodes that wait for the lock get a soft taint until they have rebooted.",
+        "Whether nodes that are waiting for the reboot lock get a PreferNoSchedule taint until they have rebooted \
+         (--prefer-no-schedule-taint).",
         FLAGS,
     ),
-    setting("force_reboot", Kind::Bool, "false", "Whether a failed drain is ignored.", FLAGS),
+    setting(
+        "force_reboot",
+        Kind::Bool,
+        "false",
+        "Whether a node is rebooted even if its drain fails (--force-reboot).",
+        FLAGS,
+    ),
 ];
 
 fn plan(values: &Values) -> Plan {

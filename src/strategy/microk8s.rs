@@ -18,23 +18,35 @@ pub static MICROK8S: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "microk8s",
-    about: "MicroK8s by the manual: node by node drained, its snap refreshed, uncordoned; control plane nodes first.",
-    details: "A refresh stops the datastore, the API server, the controllers and the kubelet of a node together, and \
-              starts them in the new version; containers run on. The drain is kubectl's, without a deadline unless one is \
-              set. dqlite, the datastore, is etcd here. Refreshes that snapd begins by itself ask nobody, drain nothing \
-              and may fall on all nodes at once: no strategy stands for them.",
+    about: "MicroK8s manual upgrade: drains each node, refreshes its snap and uncordons it, control-plane nodes first.",
+    details: "A snap refresh stops a node's datastore, API server, controllers and kubelet together and restarts them \
+              at the new version. Containers keep running. Nodes are drained with `kubectl drain`, with no timeout \
+              unless `drain_timeout` is set. rollproof simulates the dqlite datastore as etcd.\n\n\
+              Not simulated: automatic refreshes by snapd, which do not drain and can hit all nodes at once.",
     settings: &SETTINGS,
-    sources: &[MANUAL, "canonical/microk8s issue 1022 (refreshes by themselves)"],
+    sources: &[MANUAL, "canonical/microk8s issue 1022 (automatic snap refreshes)"],
 };
 
 const MANUAL: &str = "MicroK8s documentation, \"Upgrading a MicroK8s cluster\"";
 
 static SETTINGS: [Setting; 5] = [
     START,
-    setting("drain_timeout", SPAN, "\"0s\"", "kubectl drain --timeout; 0s for none.", "kubectl pkg/cmd/drain/drain.go"),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+        "kubectl pkg/cmd/drain/drain.go",
+    ),
     FORCE,
     DELETE_EMPTYDIR_DATA,
-    setting("refresh", SPAN, "\"30s\"", "Time to fetch the snap before anything stops.", "rollproof: an estimate"),
+    setting(
+        "refresh",
+        SPAN,
+        "\"30s\"",
+        "Time that a node takes to download the snap before its services stop.",
+        "rollproof: an estimate",
+    ),
 ];
 
 fn plan(values: &Values) -> Plan {

@@ -14,12 +14,12 @@ pub static NONE: StrategyEntry =
 
 static ENTRY: Entry = Entry {
     name: "none",
-    about: "Nobody does anything: the cluster is watched until the horizon.",
-    details: "For runs that are about faults or an app's own rollout. The plan of doing nothing completes when the \
-              horizon is one tail away, so that all laws are judged over the whole time up to `limits.horizon`. \
-              Nothing is upgraded, whatever `cluster.version.to` says; `start` only sets from when on time is counted.",
-    settings: &[Setting { default: "\"0s\"", source: "rollproof: nothing is to begin", ..START }],
-    sources: &["rollproof: an observation"],
+    about: "No upgrade: only observes the cluster until the simulated time limit.",
+    details: "Use this strategy to test faults or a workload's own rollout without an upgrade. The run lasts until \
+              `limits.horizon`, and all invariants are checked for that whole time. Nothing is upgraded, regardless of \
+              `cluster.version.to`. `start` only sets the point from which time is counted.",
+    settings: &[Setting { default: "\"0s\"", source: "rollproof: there is no upgrade to delay", ..START }],
+    sources: &["rollproof: built-in strategy that does not model a real tool"],
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]

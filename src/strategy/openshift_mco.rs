@@ -26,13 +26,17 @@ const ALERT: Span = Span::mins(60);
 
 static ENTRY: Entry = Entry {
     name: "openshift-mco",
-    about: "OpenShift: static pods master by master, then machine config pools reboot node by node; drains never give up.",
-    details: "The cluster version operator rolls etcd, API server, controller manager and scheduler, each over all \
-              masters, one master at a time. Then the pools, masters and workers together: nodes that are not Ready \
-              take a place of max_unavailable; zone by zone, oldest first; cordoned, drained in attempts of 90 s, a \
-              minute apart in the first ten minutes and five minutes apart after, for ever (an alert is raised after \
-              an hour); rebooted into the new image, Ready, uncordoned. etcd's quorum guard lets one master go at a time, \
-              whatever max_unavailable says. The operator's own node is not put last here.",
+    about: "OpenShift: updates the control-plane static pods, then drains and reboots the nodes of each \
+            MachineConfigPool. Drains are retried indefinitely.",
+    details: "The Cluster Version Operator updates etcd, kube-apiserver, kube-controller-manager and kube-scheduler in \
+              turn. Each component is updated on all control-plane nodes, one node at a time.\n\n\
+              The control-plane and worker MachineConfigPools then update in parallel, zone by zone and oldest node \
+              first. Nodes that are not Ready count against `max_unavailable`. Each node is cordoned, drained, \
+              rebooted into the new image and uncordoned when Ready. Drain attempts last 90 s and repeat indefinitely: \
+              one minute apart for the first ten minutes, then five minutes apart. An alert fires after one hour. The \
+              etcd quorum guard allows only one control-plane node to be down at a time, regardless of \
+              `max_unavailable`.\n\n\
+              Not simulated: updating the node that runs the Machine Config Operator last.",
     settings: &SETTINGS,
     sources: &[
         "openshift/machine-config-operator pkg/controller/{node,drain}",
@@ -46,21 +50,24 @@ static SETTINGS: [Setting; 4] = [
         "max_unavailable",
         Kind::IntOrPercent,
         "1",
-        "Nodes of a pool out of service at a time; shares round down, at least one.",
+        "Maximum number of nodes in a MachineConfigPool that may be unavailable at a time (maxUnavailable). \
+         Percentages round down, to a minimum of 1.",
         "openshift/machine-config-operator pkg/controller/node/node_controller.go",
     ),
     setting(
         "paused",
         Kind::Bool,
         "false",
-        "Whether the worker pools are paused: then masters alone are upgraded.",
+        "Whether the worker MachineConfigPools are paused (spec.paused). If true, only control-plane nodes are \
+         upgraded.",
         DOC,
     ),
     setting(
         "reboot",
         Kind::Bool,
         "true",
-        "Whether the new configuration needs a reboot; else only the kubelet restarts (node disruption policy).",
+        "Whether the new configuration requires a node reboot. If false, only the kubelet restarts (node disruption \
+         policy).",
         DOC,
     ),
 ];

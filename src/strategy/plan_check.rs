@@ -7,8 +7,8 @@ use crate::base::Version;
 pub enum Refusal {
     /// A minor version of the control plane is left out.
     #[error(
-        "the control plane would go from {from} to {to}: the version skew policy lets no API server skip a minor \
-         version, not even a single instance"
+        "cannot upgrade the control plane from {from} to {to}: the version skew policy does not allow kube-apiserver \
+         to skip a minor version, even with a single instance"
     )]
     SkippedMinor {
         /// Version before.
@@ -17,7 +17,10 @@ pub enum Refusal {
         to: Version,
     },
     /// The version after is older.
-    #[error("the control plane would go back from {from} to {to}: etcd may hold what the older version cannot read")]
+    #[error(
+        "cannot downgrade the control plane from {from} to {to}: etcd may contain data that the older version cannot \
+         read"
+    )]
     Downgrade {
         /// Version before.
         from: Version,
@@ -25,7 +28,10 @@ pub enum Refusal {
         to: Version,
     },
     /// Another major version.
-    #[error("the control plane would go from {from} to {to}: no policy covers a change of the major version")]
+    #[error(
+        "cannot upgrade the control plane from {from} to {to}: the version skew policy does not cover major version \
+         changes"
+    )]
     OtherMajor {
         /// Version before.
         from: Version,
@@ -39,17 +45,17 @@ impl Refusal {
     pub fn help(&self) -> String {
         match self {
             Refusal::SkippedMinor { from, .. } => format!(
-                "upgrade to {}.{} first and run the next hop from there, or walk each minor with \
-                 `strategy.hops = \"each-minor\"`. rollproof refuses a skipped minor for every strategy, as the tools do \
-                 themselves; only kops would just have advised against it",
+                "upgrade to {}.{} first, or set `strategy.hops = \"each-minor\"` to upgrade through each minor \
+                 version in turn. rollproof rejects a skipped minor version for every strategy, as the real tools do \
+                 (except kOps, which only advises against it)",
                 from.major,
                 from.minor + 1
             ),
             Refusal::Downgrade { .. } => {
-                "restore a snapshot of etcd taken before the upgrade; the control plane cannot be rolled back in place"
+                "restore an etcd snapshot taken before the upgrade; the control plane cannot be rolled back in place"
                     .to_owned()
             }
-            Refusal::OtherMajor { from, .. } => format!("stay within {}.x", from.major),
+            Refusal::OtherMajor { from, .. } => format!("choose a target version within {}.x", from.major),
         }
     }
 }
@@ -92,8 +98,8 @@ mod tests {
     #[test]
     fn a_skipped_minor_is_refused_with_the_rule_and_the_next_hop() {
         let refusal = check("1.14.10", "1.16.0").expect_err("it skips 1.15");
-        assert!(refusal.to_string().contains("no API server skip a minor version, not even a single instance"));
-        assert!(refusal.help().contains("upgrade to 1.15 first") && refusal.help().contains("only kops would just"));
+        assert!(refusal.to_string().contains("to skip a minor version, even with a single instance"));
+        assert!(refusal.help().contains("upgrade to 1.15 first") && refusal.help().contains("except kOps"));
     }
 
     #[test]

@@ -19,13 +19,16 @@ pub static RANCHER: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "rancher",
-    about: "Rancher provisioning (RKE2, K3s): in place, a master at a time, then workers; it drains only if told to.",
-    details: "Masters one at a time, as all have etcd's role, each whole before the next; then workers, whatever their \
-              pools, as many at a time as worker_concurrency says (0: all at once). An agent on the node installs the \
-              new version and restarts the service: on a master of K3s all processes are one, on RKE2 the static pods \
-              whose version changes are replaced together; containers run on. Without `drain` a node is not even \
-              cordoned. With it a node is cordoned and drained first; a drain that passes its time-out is tried again, \
-              for ever, the node cordoned and its place taken. Hooks and Windows nodes are left out.",
+    about: "Rancher provisioning (RKE2, K3s): upgrades control-plane nodes one at a time, then workers, all in place. \
+            Does not drain by default.",
+    details: "Control-plane nodes are upgraded one at a time, because they all have the etcd role. Workers follow, \
+              `worker_concurrency` at a time across all node pools. An agent on each node installs the new version and \
+              restarts the service; containers keep running. On a K3s control-plane node, all components run in one \
+              process and restart together. On RKE2, the static pods whose version changes are replaced together.\n\n\
+              Unless `drain` is set, nodes are not even cordoned. With `drain`, each node is cordoned and drained \
+              first. A drain that times out is retried indefinitely; meanwhile the node stays cordoned and counts \
+              against the concurrency limit.\n\n\
+              Not simulated: drain hooks and Windows nodes.",
     settings: &SETTINGS,
     sources: &[
         "rancher/rancher pkg/capr/planner/planner.go: fullReconcile, calculateConcurrency",
@@ -40,37 +43,64 @@ const DRAIN: &str = "rancher/rancher pkg/controllers/capr/machinedrain/machinedr
 
 static SETTINGS: [Setting; 9] = [
     START,
-    setting("distribution", Kind::Choice(&["rke2", "k3s"]), "\"rke2\"", "What the nodes run.", STRATEGY),
+    setting(
+        "distribution",
+        Kind::Choice(&["rke2", "k3s"]),
+        "\"rke2\"",
+        "Kubernetes distribution that the nodes run.",
+        STRATEGY,
+    ),
     setting(
         "worker_concurrency",
         Kind::IntOrPercent,
         "1",
-        "Workers at a time; shares round up; 0: all at once.",
+        "Number of worker nodes upgraded at a time (workerConcurrency). Percentages round up. 0 upgrades all workers \
+         at once.",
         STRATEGY,
     ),
-    setting("drain", Kind::Bool, "false", "Whether nodes are drained (drainOptions.enabled).", STRATEGY),
-    setting("drain_timeout", SPAN, "\"2m\"", "Deadline of one attempt to drain; 0s: 10 min.", DASHBOARD),
+    setting(
+        "drain",
+        Kind::Bool,
+        "false",
+        "Whether nodes are cordoned and drained before they are upgraded (drainOptions.enabled).",
+        STRATEGY,
+    ),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"2m\"",
+        "Maximum duration of one attempt to drain a node (drainOptions.timeout). 0s means 10 minutes.",
+        DASHBOARD,
+    ),
     setting(
         "own_grace",
         Kind::Bool,
         "true",
-        "Whether pods are given their own grace period (gracePeriod: -1); false: none, which is what a cluster object \
-         means that leaves the field out: the drain waits for no hook, and up to 1.21 none runs.",
+        "Whether drained pods get their own termination grace period (gracePeriod: -1). If false, the grace period \
+         is 0, as when the Cluster object omits the field: the drain does not wait for preStop hooks, and up to \
+         Kubernetes 1.21 they do not run.",
         DASHBOARD,
     ),
     setting(
         "force",
         Kind::Bool,
         "false",
-        "Whether pods without a controller may go; else their node is refused.",
+        "Whether the drain may remove pods that have no controller (drainOptions.force). If false, a node with such \
+         pods cannot be drained.",
         DASHBOARD,
     ),
-    setting("delete_emptydir_data", Kind::Bool, "true", "Whether pods with an emptyDir may go.", DASHBOARD),
+    setting(
+        "delete_emptydir_data",
+        Kind::Bool,
+        "true",
+        "Whether the drain may evict pods that use emptyDir volumes (drainOptions.deleteEmptyDirData).",
+        DASHBOARD,
+    ),
     setting(
         "install",
         SPAN,
         "\"60s\"",
-        "Time of the node's agent until the new version is in place.",
+        "Time that the agent on a node takes to install the new version.",
         "rollproof: an estimate",
     ),
 ];

@@ -26,53 +26,110 @@ pub static CANARY_POOL: StrategyEntry = StrategyEntry {
 
 static MANUAL: Entry = Entry {
     name: "blue-green-manual",
-    about: "A second pool of the same size, all old nodes cordoned first, drained one by one, a soak, then deleted.",
-    details: "Masters are replaced one after another. Then a green pool is created; once all its nodes are Ready every \
-              blue node is cordoned, so that no pod moves twice, and drained one by one as kubectl does, without a \
-              deadline unless one is set. Every app must be Ready; after a soak the blue nodes are deleted. A drain or \
-              check that fails, or an operator (`rollback_after` into the soak, `cancel_after` into the drains), goes \
-              back: blue uncordoned, green cordoned, drained and deleted. The green pool is the same group's second generation here.",
+    about: "Manual blue-green upgrade: creates a second node pool, cordons all old nodes, drains them one at a time, \
+            and deletes them after a soak.",
+    details: "Control-plane nodes are replaced one at a time. A new (green) node pool of the same size is then \
+              created. When all its nodes are Ready, every old (blue) node is cordoned, so that no pod is evicted \
+              twice. Blue nodes are drained one at a time with `kubectl drain`, with no timeout unless `drain_timeout` \
+              is set. Every workload must then be Ready, and the blue nodes are deleted after the soak.\n\n\
+              A failed drain or health check triggers a rollback: the blue nodes are uncordoned, and the green nodes \
+              are cordoned, drained and deleted. `rollback_after` simulates an operator who rolls back during the \
+              soak; `cancel_after` does the same during the drains. rollproof simulates green nodes as new members of \
+              the same node pool.",
     settings: &MANUAL_SETTINGS,
     sources: &["Kubernetes documentation, \"Safely Drain a Node\""],
 };
 
 static CANARY: Entry = Entry {
     name: "canary-pool",
-    about: "A few new nodes take their share first and soak; then the rest rolls, each node replaced before it goes.",
-    details: "Masters are replaced one after another. Then, pool by pool, canary nodes are created, as many old ones are \
-              cordoned and drained, every app must be Ready before and after a soak, or the pool goes back to its old \
-              nodes and the upgrade fails. The other nodes follow one by one, each with its replacement Ready first.",
+    about: "Canary upgrade: replaces a few nodes of each pool and waits for a soak, then replaces the rest, adding \
+            each new node first.",
+    details: "Control-plane nodes are replaced one at a time. Then, for each node pool, canary nodes are created and \
+              the same number of old nodes is cordoned and drained. Every workload must be Ready before and after the \
+              soak; otherwise the pool rolls back to its old nodes and the upgrade fails. The remaining nodes are \
+              replaced `max_surge` at a time, each after its replacement is Ready.",
     settings: &CANARY_SETTINGS,
-    sources: &["rollproof: a canary of nodes from the primitives of a surge roll"],
+    sources: &["rollproof: a node canary built from the steps of a surge upgrade"],
 };
 
-const OURS: &str = "rollproof: an operator's choice";
+const OURS: &str = "rollproof: a default to replace with your own value";
 const KUBECTL: &str = "kubectl pkg/cmd/drain/drain.go";
 
 static MANUAL_SETTINGS: [Setting; 8] = [
     START,
-    setting("drain_timeout", SPAN, "\"0s\"", "kubectl drain --timeout; 0s for none.", KUBECTL),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"0s\"",
+        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+        KUBECTL,
+    ),
     FORCE,
     DELETE_EMPTYDIR_DATA,
-    setting("soak", SPAN, "\"1h\"", "How long blue stays cordoned once it is empty.", OURS),
-    setting("apps_timeout", SPAN, "\"10m\"", "Every app must be Ready so long after the last drain.", OURS),
-    setting("rollback_after", SPAN, "\"0s\"", "The operator rolls back so long into the soak; 0s: never.", OURS),
+    setting(
+        "soak",
+        SPAN,
+        "\"1h\"",
+        "Time for which the drained old (blue) nodes are kept before they are deleted.",
+        OURS,
+    ),
+    setting(
+        "apps_timeout",
+        SPAN,
+        "\"10m\"",
+        "Maximum time for all workloads to become Ready after the last drain. The upgrade rolls back if this is \
+         exceeded.",
+        OURS,
+    ),
+    setting(
+        "rollback_after",
+        SPAN,
+        "\"0s\"",
+        "Simulates an operator rolling back the upgrade this long after the soak starts. 0s disables the rollback.",
+        OURS,
+    ),
     setting(
         "cancel_after",
         SPAN,
         "\"0s\"",
-        "The operator rolls back so long after the first drain began; 0s: never.",
+        "Simulates an operator rolling back the upgrade this long after the first drain starts. 0s disables the \
+         rollback.",
         OURS,
     ),
 ];
 
 static CANARY_SETTINGS: [Setting; 8] = [
     START,
-    setting("canary", Kind::IntOrPercent, "1", "Nodes of a pool that go first; shares round up.", OURS),
-    setting("soak", SPAN, "\"30m\"", "How long the canary soaks.", OURS),
-    setting("apps_timeout", SPAN, "\"10m\"", "Every app must be Ready by then, before and after the soak.", OURS),
-    setting("max_surge", Kind::IntOrPercent, "1", "Nodes that may run ahead while the rest rolls.", OURS),
-    setting("drain_timeout", SPAN, "\"15m\"", "A drain that takes longer fails; 0s for none.", OURS),
+    setting(
+        "canary",
+        Kind::IntOrPercent,
+        "1",
+        "Number of nodes in each node pool that are replaced first, as the canary. Percentages round up.",
+        OURS,
+    ),
+    setting("soak", SPAN, "\"30m\"", "Time for which the canary nodes run before the upgrade continues.", OURS),
+    setting(
+        "apps_timeout",
+        SPAN,
+        "\"10m\"",
+        "Maximum time for all workloads to become Ready, checked before and after the canary soak. The upgrade rolls \
+         back if this is exceeded.",
+        OURS,
+    ),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "1",
+        "Maximum number of extra nodes in a node pool while the non-canary nodes are replaced.",
+        OURS,
+    ),
+    setting(
+        "drain_timeout",
+        SPAN,
+        "\"15m\"",
+        "Maximum time to drain one node (kubectl drain --timeout). 0s waits indefinitely.",
+        OURS,
+    ),
     FORCE,
     DELETE_EMPTYDIR_DATA,
 ];

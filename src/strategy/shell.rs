@@ -10,57 +10,58 @@ use crate::engine::Dist;
 /// `command_time`.
 pub(super) const COMMAND_TIME: Setting = Setting {
     key: "command_time",
-    about: "From the start of each command until its first request or signal: the process, its configuration, a \
-            connection with TLS, discovery.",
+    about: "Startup time of each shell command, such as kubectl, until it sends its first request or signal. Covers \
+            process start, loading the configuration, the TLS handshake and API discovery.",
     kind: Kind::Dist,
     default: "{ uniform = [\"40ms\", \"100ms\"] }",
     unit: "",
-    source: "estimate: kubectl with its discovery cached (kubectl pkg/cmd, cli-runtime pkg/genericclioptions)",
+    source: "estimate: kubectl with a warm discovery cache (kubectl pkg/cmd, cli-runtime pkg/genericclioptions)",
 };
 
 /// `drain_by`.
 pub(super) const DRAIN_BY: Setting = Setting {
     key: "drain_by",
-    about: "One `kubectl drain`, which evicts all pods of a node at once, or a script with a command for each request, \
-            one pod after another.",
+    about: "How a node is drained: `command` runs one `kubectl drain`, which evicts all pods in parallel; `requests` \
+            runs a script that evicts one pod at a time, with a separate command for each API request.",
     kind: Kind::Choice(&["command", "requests"]),
     default: "\"command\"",
     unit: "",
-    source: "kubectl pkg/drain/drain.go, evictPods; the API's eviction subresource needs no kubectl",
+    source: "kubectl pkg/drain/drain.go, evictPods; a script can also call the Eviction API directly",
 };
 
 /// `retry_time`.
 pub(super) const RETRY_TIME: Setting = Setting {
     key: "retry_time",
-    about: "What a script does between its pause after a refused eviction and its next try, beyond `command_time`; \
-            without meaning where one command drains.",
+    about: "Extra time that a drain script takes before each retry of a rejected eviction, in addition to its retry \
+            delay and `command_time`. Applies only with `drain_by = \"requests\"`.",
     kind: Kind::Dist,
     default: "\"0s\"",
     unit: "",
-    source: "rollproof: a script that does nothing else",
+    source: "rollproof: assumes that the script does no other work between retries",
 };
 
 /// `force`.
 pub(super) const FORCE: Setting = Setting {
     key: "force",
-    about: "Whether `kubectl drain` takes pods that no controller would make anew; without it a node that has any is \
-            refused before anything is evicted.",
+    about: "Whether `kubectl drain` may remove pods that have no controller (--force). If false, draining a node with \
+            such pods fails before any pod is evicted.",
     kind: Kind::Bool,
     default: "false",
     unit: "",
-    source: "kubectl pkg/cmd/drain/drain.go, --force; Kubernetes documentation, \"Upgrading Linux nodes\", has no such flag",
+    source: "kubectl pkg/cmd/drain/drain.go, --force; Kubernetes documentation, \"Upgrading Linux nodes\", does not \
+             use this flag",
 };
 
 /// `delete_emptydir_data`.
 pub(super) const DELETE_EMPTYDIR_DATA: Setting = Setting {
     key: "delete_emptydir_data",
-    about: "Whether `kubectl drain` takes pods with data in an emptyDir, which is lost; without it a node that has any is \
-            refused before anything is evicted.",
+    about: "Whether `kubectl drain` may evict pods that use emptyDir volumes, losing that data \
+            (--delete-emptydir-data). If false, draining a node with such pods fails before any pod is evicted.",
     kind: Kind::Bool,
     default: "false",
     unit: "",
-    source: "kubectl pkg/cmd/drain/drain.go, --delete-emptydir-data; Kubernetes documentation, \"Upgrading Linux nodes\", \
-             has no such flag",
+    source: "kubectl pkg/cmd/drain/drain.go, --delete-emptydir-data; Kubernetes documentation, \"Upgrading Linux \
+             nodes\", does not use this flag",
 };
 
 /// How the plan's `kubectl drain` is typed; `None` where nobody types one: tools call the library with all that it asks

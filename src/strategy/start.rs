@@ -11,11 +11,11 @@ const LONGEST: Span = Span::mins(365 * 24 * 60);
 /// `start`, for the settings of a strategy.
 pub const START: Setting = Setting {
     key: "start",
-    about: "When the operator begins, from the run's start.",
+    about: "Time from the start of the simulation until the upgrade starts.",
     kind: Kind::Duration { min: Span::ZERO, max: LONGEST },
     default: "\"1m\"",
     unit: "",
-    source: "rollproof: a minute of quiet to measure from",
+    source: "rollproof: one minute of steady state before the upgrade",
 };
 
 /// Whether the operator still waits for this moment; says so, if it does.

@@ -24,15 +24,18 @@ const JOB_PODS: Attempts =
 
 static ENTRY: Entry = Entry {
     name: "system-upgrade-controller",
-    about: "k3s servers and then agents upgraded in place by Jobs: a new binary, a restart, pods run on.",
-    details: "Servers are cordoned, not drained, one at a time: all of a server's processes restart together as the \
-              new version. Agents are drained if the plan says so, two at a time, whatever their pools, in an order \
-              that a hash of their names gives. Their plan begins with the servers' and its first Jobs wait for them, \
-              which counts for the Jobs' deadline. A plan's window says when it may begin; once it has, it runs to its \
-              end. A Job's pod that fails is followed by another until the Job's deadline; then the Job has failed, \
-              the node stays cordoned and keeps its place among those at work (or, with `on_failure = \
-              \"retry_after_ttl\"`, is tried again once the failed Job has been cleaned up). Nobody looks at health \
-              beyond the Job.",
+    about: "Rancher system-upgrade-controller: runs Jobs that upgrade K3s servers and then agents in place. Containers \
+            keep running during the restart.",
+    details: "K3s servers are upgraded one at a time by default. Each is cordoned but not drained, and all its \
+              components restart together at the new version. Agents are upgraded two at a time by default, across all \
+              node pools, in an order given by a hash of their names. They are drained if `drain` is set.\n\n\
+              The agent Plan starts together with the server Plan. Its first Jobs wait for the servers, and that wait \
+              counts against their deadline. A Plan's window restricts only when it may start; a started Plan runs to \
+              completion.\n\n\
+              A failed Job pod is retried until the Job's deadline. The Job then fails, and the node stays cordoned \
+              and keeps its concurrency slot. With `on_failure = \"retry_after_ttl\"`, the node is retried after the \
+              failed Job has been cleaned up. The controller checks only the Job's result, not the health of the \
+              cluster.",
     settings: &SETTINGS,
     sources: &[
         "rancher/system-upgrade-controller pkg/upgrade/{plan,job}",
@@ -48,35 +51,58 @@ const MANIFEST: &str = "rancher/system-upgrade-controller manifests/system-upgra
 
 static SETTINGS: [Setting; 13] = [
     START,
-    count("server_concurrency", (1, 9), "1", "nodes", "Servers at a time.", EXAMPLE),
-    count("agent_concurrency", (1, 5000), "2", "nodes", "Agents at a time.", EXAMPLE),
-    setting("drain", Kind::Bool, "true", "Whether agents are drained; else they are only cordoned.", EXAMPLE),
+    count(
+        "server_concurrency",
+        (1, 9),
+        "1",
+        "nodes",
+        "Number of K3s server nodes upgraded at a time (concurrency of the server Plan).",
+        EXAMPLE,
+    ),
+    count(
+        "agent_concurrency",
+        (1, 5000),
+        "2",
+        "nodes",
+        "Number of K3s agent nodes upgraded at a time (concurrency of the agent Plan).",
+        EXAMPLE,
+    ),
+    setting(
+        "drain",
+        Kind::Bool,
+        "true",
+        "Whether K3s agent nodes are drained before they are upgraded. If false, they are only cordoned.",
+        EXAMPLE,
+    ),
     setting(
         "drain_timeout",
         SPAN,
         "\"0s\"",
-        "Deadline of a drain; 0s for none.",
+        "Maximum duration of one attempt to drain a node (drain.timeout). 0s means no timeout.",
         "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, DrainSpec",
     ),
     setting(
         "drain_disable_eviction",
         Kind::Bool,
         "false",
-        "Whether the drain deletes pods past all budgets (disableEviction).",
+        "Whether the drain deletes pods instead of evicting them, which bypasses PodDisruptionBudgets \
+         (drain.disableEviction).",
         "rancher/system-upgrade-controller pkg/apis/upgrade.cattle.io/v1/types.go, DrainSpec",
     ),
     setting(
         "skip_wait_for_delete_timeout",
         SPAN,
         "\"60s\"",
-        "Pods whose deletion is older than this are not waited for; 0s: all are.",
+        "Time after a pod's deletion at which the drain stops waiting for it (drain.skipWaitForDeleteTimeout). 0s \
+         waits for every pod.",
         EXAMPLE,
     ),
     setting(
         "job_active_deadline",
         SPAN,
         "\"15m\"",
-        "A Job that takes longer fails, whatever its back-off limit; 0s: none.",
+        "Maximum duration of a node's upgrade Job, regardless of its backoff limit (activeDeadlineSeconds). 0s means \
+         no deadline.",
         MANIFEST,
     ),
     window_opens("window_start", WINDOW),
@@ -85,17 +111,24 @@ static SETTINGS: [Setting; 13] = [
         "install",
         SPAN,
         "\"30s\"",
-        "Time of a Job's pod until the new binary is in place.",
+        "Time that an upgrade Job takes to install the new K3s binary on its node.",
         "rollproof: an estimate",
     ),
     setting(
         "on_failure",
         Kind::Choice(&["slot_blocked", "retry_after_ttl"]),
         "\"slot_blocked\"",
-        "What becomes of a node whose Job failed for good.",
-        "rancher/system-upgrade-controller pkg/upgrade/handle_batch.go; the second is an inference from the code",
+        "Action when a node's upgrade Job fails: `slot_blocked` keeps the node's concurrency slot occupied \
+         indefinitely; `retry_after_ttl` retries the node after `ttl_after_finished`.",
+        "rancher/system-upgrade-controller pkg/upgrade/handle_batch.go; retry_after_ttl is inferred from the code",
     ),
-    setting("ttl_after_finished", SPAN, "\"15m\"", "A finished Job is cleaned up after this.", MANIFEST),
+    setting(
+        "ttl_after_finished",
+        SPAN,
+        "\"15m\"",
+        "Time after which a finished upgrade Job is deleted (ttlSecondsAfterFinished).",
+        MANIFEST,
+    ),
 ];
 
 fn plan(values: &Values) -> Plan {

@@ -35,11 +35,14 @@ pub static TALOS_OS_1_12: StrategyEntry = StrategyEntry {
 
 static K8S: Entry = Entry {
     name: "talos-k8s",
-    about: "talosctl upgrade-k8s: one component on all masters before the next, then every kubelet; nothing is drained.",
-    details: "Images are pulled. The API server is patched on each master in turn, each pod Ready within the limit, then \
-              the controller manager on each, then the scheduler: no component is ever newer than an API server it may \
-              reach. Then kubelets restart one by one, masters first, pods run on, each node Ready at the new version \
-              within the limit. The first error ends the command; nothing is rolled back. etcd is not part of it.",
+    about: "talosctl upgrade-k8s: upgrades each control-plane component on all nodes in turn, then every kubelet. Does \
+            not drain nodes.",
+    details: "talosctl pulls the images, then patches kube-apiserver on one control-plane node at a time. Each pod \
+              must become Ready within `static_pod_wait`. It does the same for kube-controller-manager and then \
+              kube-scheduler, so no component is ever newer than an API server it may connect to.\n\n\
+              Kubelets then restart one at a time, control-plane nodes first, while pods keep running. Each node must \
+              be Ready at the new version within `kubelet_wait`. The first error stops the command, and nothing is \
+              rolled back. etcd is not upgraded.",
     settings: &K8S_SETTINGS,
     sources: &[
         "siderolabs/talos pkg/cluster/kubernetes/{talos_managed,kubelet}.go",
@@ -52,38 +55,52 @@ const MANAGED: &str = "siderolabs/talos pkg/cluster/kubernetes/talos_managed.go"
 
 static K8S_SETTINGS: [Setting; 5] = [
     START,
-    setting("upgrade_kubelet", Kind::Bool, "true", "Whether kubelets are upgraded, too.", UPGRADE_K8S),
-    setting("pre_pull", SPAN, "\"1m\"", "Time to pull all images first; 0s: not first.", UPGRADE_K8S),
-    setting("static_pod_wait", SPAN, "\"5m\"", "A patched static pod must be Ready by then.", MANAGED),
+    setting(
+        "upgrade_kubelet",
+        Kind::Bool,
+        "true",
+        "Whether kubelets are upgraded after the control-plane components (--upgrade-kubelet).",
+        UPGRADE_K8S,
+    ),
+    setting(
+        "pre_pull",
+        SPAN,
+        "\"1m\"",
+        "Time taken to pull all images before the upgrade starts. 0s skips the pre-pull.",
+        UPGRADE_K8S,
+    ),
+    setting("static_pod_wait", SPAN, "\"5m\"", "Maximum time for an upgraded static pod to become Ready.", MANAGED),
     setting(
         "kubelet_wait",
         SPAN,
         "\"3m\"",
-        "A node must show the new version by then; looked at every 10 s.",
+        "Maximum time for a node to report the new kubelet version, checked every 10 s.",
         "siderolabs/talos pkg/cluster/kubernetes/kubelet.go",
     ),
 ];
 
 static OS: Entry = Entry {
     name: "talos-os",
-    about: "talosctl upgrade: a new image on each node, drained and rebooted one by one; no Kubernetes version \
-            changes.",
-    details: "Masters, then workers, as many at a time as are named together. The image is installed, the client \
-              drains, and the node reboots; a failed drain aborts before the reboot, the node left cordoned. Nobody \
-              asks etcd: a master reboots though another member is down, and the quorum is lost. Up to 1.12 \
-              (`talos-os-1.12`, or `legacy`) every etcd member must serve, or the command aborts. No etcd leader is \
-              moved.",
+    about: "talosctl upgrade: installs a new Talos image, then drains and reboots each node in turn. Does not change \
+            the Kubernetes version.",
+    details: "Upgrades control-plane nodes, then workers, `nodes_at_once` at a time. The image is installed, talosctl \
+              drains the node, and the node reboots. A failed drain aborts the upgrade before the reboot and leaves \
+              the node cordoned.\n\n\
+              etcd health is not checked: a control-plane node reboots even if another member is down, which can break \
+              quorum. Up to Talos 1.12 (`talos-os-1.12`, or `legacy = true`), the command aborts unless every etcd \
+              member is healthy. etcd leadership is not moved before a reboot.",
     settings: &OS_SETTINGS,
     sources: OS_SOURCES,
 };
 
 static OS_OF_1_12: Entry = Entry {
     name: "talos-os-1.12",
-    about: "talosctl upgrade up to Talos 1.12: etcd must be whole first; then a node drains itself and reboots in any \
-            case.",
-    details: "As talos-os, but on a master every etcd member must serve, and there must not be two of them, or the \
-              command aborts; the check does not cover nodes that are upgraded in parallel. The node drains itself \
-              with a grace of 60 s, for five minutes at most, and reboots whatever came of it.",
+    about: "talosctl upgrade up to Talos 1.12: requires healthy etcd, then each node drains itself and reboots even if \
+            the drain fails.",
+    details: "Like talos-os, but the upgrade of a control-plane node aborts if any etcd member is unhealthy or if etcd \
+              has exactly two members. This check does not account for nodes that are upgraded in parallel. Each node \
+              drains itself for at most five minutes, with a termination grace period of 60 s, and reboots even if the \
+              drain fails.",
     settings: &OS_OF_1_12_SETTINGS,
     sources: OS_SOURCES,
 };
@@ -104,22 +121,29 @@ static OS_OF_1_12_SETTINGS: [Setting; 6] = os_settings("true");
 const fn os_settings(legacy: &'static str) -> [Setting; 6] {
     [
         START,
-        setting("drain", Kind::Bool, "true", "Whether nodes are drained (--drain).", UPGRADE),
-        setting("drain_timeout", SPAN, "\"5m\"", "Deadline of a drain (--drain-timeout).", UPGRADE),
+        setting("drain", Kind::Bool, "true", "Whether each node is drained before it reboots (--drain).", UPGRADE),
+        setting("drain_timeout", SPAN, "\"5m\"", "Maximum time to drain one node (--drain-timeout).", UPGRADE),
         setting(
             "legacy",
             Kind::Bool,
             legacy,
-            "The path up to Talos 1.12 (--legacy): etcd must be whole, and a node reboots whatever comes of its drain.",
+            "Whether to use the upgrade procedure of Talos 1.12 and earlier (--legacy): every etcd member must be \
+             healthy, and a node reboots even if its drain fails.",
             UPGRADE,
         ),
-        setting("install", SPAN, "\"1m\"", "Time to pull and install the image.", "rollproof: an estimate"),
+        setting(
+            "install",
+            SPAN,
+            "\"1m\"",
+            "Time that a node takes to pull and install the Talos image.",
+            "rollproof: an estimate",
+        ),
         count(
             "nodes_at_once",
             (1, 5000),
             "1",
             "nodes",
-            "Nodes named in one command, which handles them together.",
+            "Number of nodes passed to one `talosctl upgrade` command, which upgrades them in parallel.",
             UPGRADE,
         ),
     ]

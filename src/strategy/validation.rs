@@ -70,20 +70,22 @@ impl Invalid {
     pub(super) fn described(self, seen: &Reported<'_>) -> String {
         let label = |node| &seen.instance(node).label;
         match self {
-            Invalid::Silent => "the API does not answer".to_owned(),
+            Invalid::Silent => "the API server is not responding".to_owned(),
             Invalid::TooFew { group, running, target } => {
                 let name = match group {
-                    GroupKey::Master(master) => format!("of master {}", master.0 + 1),
+                    GroupKey::Master(master) => format!("of control-plane node {}", master.0 + 1),
                     GroupKey::Pool(pool) => format!("`{}`", seen.spec.pools[pool].name),
                 };
-                format!("group {name} has {running} of {target} machines")
+                format!("node group {name} has {running} of {target} instances running")
             }
-            Invalid::NotJoined(node) => format!("machine {} has not joined", label(node)),
+            Invalid::NotJoined(node) => format!("instance {} has not joined the cluster", label(node)),
             Invalid::NotReady(node) => format!("node {} is not ready", label(node)),
-            Invalid::StaticPods(master) => format!("static pods of master {} are not ready", master.0 + 1),
+            Invalid::StaticPods(master) => {
+                format!("the static pods of control-plane node {} are not ready", master.0 + 1)
+            }
             Invalid::Critical(pod) => match seen.pod(pod) {
-                Some(_) => format!("critical pod {} is not ready", seen.store().pod_label(pod, seen.spec)),
-                None => "a critical pod is gone".to_owned(),
+                Some(_) => format!("system-critical pod {} is not ready", seen.store().pod_label(pod, seen.spec)),
+                None => "a system-critical pod no longer exists".to_owned(),
             },
         }
     }
