@@ -12,8 +12,9 @@ use crate::world::messages::disturbance::{Disturbance, MasterProcess};
 pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-server-crash",
-        about: "An API server's process ends and is started again.",
-        details: "Its connections close, and clients come back through the load balancer. The repair is the start of the process, as the kubelet does it for a static pod.",
+        about: "A kube-apiserver process crashes and is restarted.",
+        details: "Its connections close, and clients reconnect through the load balancer. The fault ends when the \
+                  process starts again, as when the kubelet restarts a static pod.",
         settings: &SIGNAL,
         sources: &["kubernetes staging/src/k8s.io/apiserver/pkg/server/genericapiserver.go"],
     },
@@ -21,7 +22,8 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::secs(2),
-        source: "kubernetes pkg/kubelet/kuberuntime: the first crash is restarted at once, when the kubelet next looks (1 s) and the container has started",
+        source: "kubernetes pkg/kubelet/kuberuntime: no back-off after the first crash, so the time is the kubelet's \
+                 next check (1 s) plus the container's startup",
     }),
     strike: api_server_crash,
 };
@@ -34,8 +36,10 @@ fn api_server_crash(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-overload",
-        about: "An API server is overloaded: each write waits in a queue before it is taken up.",
-        details: "Whatever its clients write is stored `wait` later: bindings, statuses, endpoints, evictions. Renewals of leases and heartbeats have priority levels of their own and pass; watches are as fast as ever. The repair is an empty queue.",
+        about: "An API server is overloaded: every write waits in a queue before it is processed.",
+        details: "All writes through this API server (pod bindings, status updates, endpoint updates, evictions) are \
+                  delayed by `wait`. Lease renewals and node heartbeats have their own priority levels and are not \
+                  delayed; neither are watches. The fault ends when the queue is empty.",
         settings: &API_OVERLOAD_SETTINGS,
         sources: &["Kubernetes documentation, \"API Priority and Fairness\""],
     },
@@ -43,18 +47,19 @@ pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof: a list of everything that some client repeats until it is found",
+        source: "rollproof estimate: time to find a client that keeps repeating expensive LIST requests",
     }),
     strike: api_overload,
 };
 
 static API_OVERLOAD_SETTINGS: [Setting; 1] = [Setting {
     key: "wait",
-    about: "How long a write waits.",
+    about: "How long each write waits in the API server's queue.",
     kind: Kind::Duration { min: Span::millis(10), max: Span::secs(15) },
     default: "\"5s\"",
     unit: "",
-    source: "rollproof: long for a client; a queue gives up after a quarter of the request time-out, 15 s",
+    source: "rollproof estimate: a long wait for a client, but below the queue's limit of 15 s (a quarter of the \
+             request timeout)",
 }];
 
 fn api_overload(values: &Values, victim: Victim) -> Option<Strike> {
@@ -69,8 +74,10 @@ fn api_overload(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "load-balancer-flap",
-        about: "The health checks that the API's load balancer makes of a server fail and pass in turn, though it is well.",
-        details: "Each time enough checks have failed, the server is out of use: new connections go to the others, and where the load balancer cuts (`on_down`) all clients of the server come back through it. The repair is checks that find what is there.",
+        about: "The load balancer's health checks of a healthy API server alternate between failing and passing.",
+        details: "Each time enough checks fail, the load balancer takes the API server out of rotation and sends new \
+                  connections to the others. If it also closes existing connections (`on_down`), all clients of that \
+                  server must reconnect. When the fault ends, health checks report the server's real state again.",
         settings: &LOAD_BALANCER_FLAP_SETTINGS,
         sources: &["Elastic Load Balancing user guide, health checks", "HAProxy configuration manual, on-marked-down"],
     },
@@ -78,7 +85,7 @@ pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof: until somebody mends the path of the checks",
+        source: "rollproof estimate: time for an operator to fix the network path of the health checks",
     }),
     strike: load_balancer_flap,
 };
@@ -86,19 +93,19 @@ pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
 static LOAD_BALANCER_FLAP_SETTINGS: [Setting; 2] = [
     Setting {
         key: "fail",
-        about: "For how long checks fail at a time.",
+        about: "Duration of each period in which the health checks fail.",
         kind: Kind::Duration { min: Span::secs(1), max: Span::mins(60) },
         default: "\"60s\"",
         unit: "",
-        source: "rollproof: longer than any default needs to mark a target",
+        source: "rollproof estimate: long enough to mark a target unhealthy with any default health check settings",
     },
     Setting {
         key: "pass",
-        about: "For how long they pass between.",
+        about: "Duration of each period in which the health checks pass.",
         kind: Kind::Duration { min: Span::secs(1), max: Span::mins(60) },
         default: "\"60s\"",
         unit: "",
-        source: "rollproof: as long",
+        source: "rollproof estimate: equal to the default of `fail`",
     },
 ];
 
@@ -115,8 +122,11 @@ fn load_balancer_flap(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "load-balancer-lag",
-        about: "The API's load balancer acts late on what its checks find and on who is registered.",
-        details: "A server that is gone stays in use so much longer, and new connections to it fail or hang; one that is back is used so much later. Where two masters follow each other faster than the balancer, it may know of none. The repair is the usual time.",
+        about: "The API load balancer is slow to act on health check results and on target registration changes.",
+        details: "A stopped API server stays in rotation longer, so new connections to it fail or hang. A recovered \
+                  API server receives traffic later. If control-plane nodes are replaced faster than the load balancer \
+                  reacts, it may have no working target. When the fault ends, the load balancer reacts at its normal \
+                  speed.",
         settings: &LOAD_BALANCER_LAG_SETTINGS,
         sources: &[
             "Elastic Load Balancing user guide, target health and deregistration",
@@ -125,17 +135,20 @@ pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
     },
     set: FaultSet::Correlated,
     aim: Aim::Cluster,
-    lasting: Some(Lasting { default: Span::mins(30), source: "rollproof: an incident of the cloud, not of a target" }),
+    lasting: Some(Lasting {
+        default: Span::mins(30),
+        source: "rollproof estimate: the length of a cloud provider incident, not of a single target's failure",
+    }),
     strike: load_balancer_lag,
 };
 
 static LOAD_BALANCER_LAG_SETTINGS: [Setting; 1] = [Setting {
     key: "by",
-    about: "How much later.",
+    about: "Extra delay before the load balancer acts on a change.",
     kind: Kind::Duration { min: Span::secs(1), max: Span::mins(60) },
     default: "\"2m\"",
     unit: "",
-    source: "rollproof: as long as a master's boot",
+    source: "rollproof estimate: about the boot time of a control-plane node",
 }];
 
 fn load_balancer_lag(values: &Values, victim: Victim) -> Option<Strike> {
@@ -150,15 +163,18 @@ fn load_balancer_lag(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static API_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-cut",
-        about: "The path to the API is cut in two, for everybody at once.",
-        details: "Either the clients behind the load balancer lose the API servers, or the servers lose etcd. While it lasts nothing is scheduled and no endpoint changes. The repair is the path.",
+        about: "A network partition makes the Kubernetes API unavailable to all clients at once.",
+        details: "Either clients of the load balancer cannot reach the API servers, or the API servers cannot reach \
+                  etcd. During the fault no pods are scheduled and no endpoints are updated. The fault ends when \
+                  connectivity is restored.",
         settings: &[Setting {
             key: "from_etcd",
-            about: "Whether the API servers lose etcd, or the clients behind the load balancer lose the servers.",
+            about: "If true, the API servers cannot reach etcd. If false, clients of the load balancer cannot reach \
+                    the API servers.",
             kind: Kind::Bool,
             default: "false",
             unit: "",
-            source: "rollproof: an outage of the load balancer is the more common one",
+            source: "rollproof estimate: load balancer outages are more common than losing the connection to etcd",
         }],
         sources: &["kubernetes issue 121793", "kubernetes PR 126287"],
     },
@@ -166,7 +182,7 @@ pub(super) static API_CUT: FaultEntry = FaultEntry {
     aim: Aim::Api,
     lasting: Some(Lasting {
         default: Span::secs(30),
-        source: "rollproof: shorter than the grace period of a node that does not report",
+        source: "rollproof estimate: shorter than the node monitor grace period",
     }),
     strike: api_cut,
 };

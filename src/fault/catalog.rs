@@ -64,7 +64,7 @@ pub static CATALOG: &[&FaultEntry] = &[
 
 /// No kind of fault has this name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no kind of fault is called `{name}`")]
+#[error("unknown fault kind `{name}`")]
 pub struct UnknownFault {
     /// The name that was asked for.
     pub name: String,

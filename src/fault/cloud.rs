@@ -11,8 +11,10 @@ use crate::world::messages::disturbance::{Disturbance, Flaw, Trouble};
 pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "quota-refused",
-        about: "The quota of the account is spent: no group is given a machine more.",
-        details: "Machines that run stay. A launch that is due meanwhile is refused, for whichever group, and asked for again after the pauses of its group. The repair is a quota that was raised. A quota that is short from the start is `cluster.cloud.quota`.",
+        about: "The cloud account's quota is exhausted: no node group can launch an instance.",
+        details: "Running instances are not affected. Every launch is refused, and each node group retries after its \
+                  back-off. The fault ends when the quota is raised. To simulate a quota that is too low from the \
+                  start, set `cluster.cloud.quota`.",
         settings: &[],
         sources: &[
             "Amazon EC2 Auto Scaling, Troubleshoot: instance launch failure (InstanceLimitExceeded)",
@@ -23,7 +25,7 @@ pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
     aim: Aim::Account,
     lasting: Some(Lasting {
         default: Span::mins(60),
-        source: "rollproof: a request for more quota is answered in hours, by an operator who watches in one",
+        source: "rollproof estimate: quota increases take hours, or one hour if an operator follows up",
     }),
     strike: quota_refused,
 };
@@ -40,12 +42,15 @@ fn quota_refused(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static ZONE_CAPACITY: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-capacity",
-        about: "A zone of the cloud is out of machines: launches in it are refused (InsufficientInstanceCapacity).",
-        details: "Machines that run stay. A group that may launch elsewhere (`node_pool.group.zone_fallback`) does, in the zone with the fewest of its machines; the others ask again. Masters stay in their zone, where the volume of their etcd member is.",
+        about: "A zone is out of capacity: instance launches there fail (InsufficientInstanceCapacity).",
+        details: "Running instances are not affected. A node group with `node_pool.group.zone_fallback` launches in \
+                  the zone where it has the fewest instances; other node groups retry. Control-plane nodes cannot move \
+                  to another zone, because their etcd volumes are zonal.",
         settings: &[],
         sources: &[
             "Amazon EC2 Auto Scaling, Troubleshoot: instance launch failure (InsufficientInstanceCapacity)",
-            "Ministry of Justice, 2020-08-07: a master of a rolling update could not be replaced for 40 minutes",
+            "Ministry of Justice, 2020-08-07: a control-plane node could not be replaced for 40 minutes during a \
+             rolling update",
         ],
     },
     set: FaultSet::Correlated,
@@ -66,18 +71,18 @@ fn zone_capacity(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "provisioning-failure",
-        about: "Machines that a group launches fail to start, and the group tries again with growing pauses.",
-        details: "As a launch that is accepted and ends at once: an internal error of the cloud, a volume or a key that cannot be used. Each try takes the time of a launch.",
+        about: "New instances of a node group fail to start, and the group retries with increasing back-off.",
+        details: "The cloud provider accepts the launch, but the instance terminates immediately, for example because \
+                  of an internal error or an unusable volume or key. Each attempt takes as long as a normal launch.",
         settings: &[],
-        sources: &[
-            "Amazon EC2 Auto Scaling, Troubleshoot: instance launch failure (Client.InternalError, Server.InternalError)",
-        ],
+        sources: &["Amazon EC2 Auto Scaling, Troubleshoot: instance launch failure (Client.InternalError, \
+                    Server.InternalError)"],
     },
     set: FaultSet::Correlated,
     aim: Aim::Group,
     lasting: Some(Lasting {
         default: Span::mins(15),
-        source: "rollproof: as long as EKS and Karpenter give a node to register",
+        source: "rollproof estimate: the time that EKS and Karpenter allow a node to register",
     }),
     strike: provisioning_failure,
 };
@@ -94,8 +99,12 @@ fn provisioning_failure(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static BAD_IMAGE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "bad-image",
-        about: "Machines that a group launches meanwhile never join: a wrong image, bootstrap token or network add-on.",
-        details: "They do not boot, or their kubelet is refused by the API, or their node registers and stays NotReady. To their group they are healthy as soon as they have booted; who waits for a node waits for ever. The repair mends the template: machines that were launched before stay as they are until somebody replaces them.",
+        about: "New instances of a node group never become Ready nodes: wrong image, bootstrap token or network \
+                add-on.",
+        details: "Depending on `effect`, the instance does not boot, the API server rejects its kubelet, or its node \
+                  registers and stays NotReady. The node group considers an instance healthy once it has booted, so a \
+                  tool that waits for the node waits indefinitely. When the fault ends, the launch template is fixed, \
+                  but instances launched during the fault stay broken until they are replaced.",
         settings: &BAD_IMAGE_SETTINGS,
         sources: &[
             "EKS user guide, troubleshooting: nodes fail to join the cluster",
@@ -107,18 +116,19 @@ pub(super) static BAD_IMAGE: FaultEntry = FaultEntry {
     aim: Aim::Group,
     lasting: Some(Lasting {
         default: Span::mins(60),
-        source: "rollproof: until an operator has found it and mended the template",
+        source: "rollproof estimate: time for an operator to find the cause and fix the launch template",
     }),
     strike: bad_image,
 };
 
 static BAD_IMAGE_SETTINGS: [Setting; 1] = [Setting {
     key: "effect",
-    about: "How far such a machine comes: it does not boot; its kubelet never registers; its node is never Ready.",
+    about: "How the new instances fail: the kubelet never registers, the instance never boots, or the node never \
+            becomes Ready.",
     kind: Kind::Choice(&["never-registers", "never-boots", "never-ready"]),
     default: "\"never-registers\"",
     unit: "",
-    source: "rollproof: the commonest, a bootstrap token or an endpoint that is wrong",
+    source: "rollproof estimate: the most common cause is a wrong bootstrap token or API endpoint",
 }];
 
 fn bad_image(values: &Values, victim: Victim) -> Option<Strike> {
@@ -138,8 +148,10 @@ fn bad_image(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-outage",
-        about: "A whole failure domain loses power: every machine in it falls silent at once.",
-        details: "Masters and pools are spread over their `zones` in turn: the machine in place 1 stands in zone-1, the next in zone-2. The outage takes the machines that are there; one that is launched in the zone meanwhile boots as elsewhere. The repair is power.",
+        about: "A whole zone loses power: all of its nodes stop responding at once.",
+        details: "Control-plane nodes and node pools are distributed round-robin over their `zones`: the first node is \
+                  in zone-1, the second in zone-2, and so on. Only existing instances are affected; an instance \
+                  launched in the zone during the outage boots normally. The fault ends when power is restored.",
         settings: &[],
         sources: &[
             "Kubernetes documentation, \"Running in multiple zones\"",
@@ -150,7 +162,8 @@ pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
     aim: Aim::Zone,
     lasting: Some(Lasting {
         default: Span::mins(30),
-        source: "rollproof: longer than any controller waits for a lost node; public reports of zone outages speak of hours",
+        source: "rollproof estimate: longer than any controller waits for a lost node; publicly reported zone outages \
+                 lasted hours",
     }),
     strike: zone_outage,
 };
@@ -164,8 +177,11 @@ fn zone_outage(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static ZONE_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-cut",
-        about: "A partition between zones: the machines of a failure domain lose their links; what runs on them runs on.",
-        details: "The others see what they see of a zone without power, and the pods of the zone are back as they were when the links are. Machines of the zone do not reach each other either, so that clients inside it lose their requests, too. It takes the machines that are there; one that is launched in the zone meanwhile is linked. The repair is the links.",
+        about: "A network partition isolates all nodes in a zone; their pods keep running.",
+        details: "To the rest of the cluster this looks like a zone outage, but the pods are available again as soon \
+                  as the network recovers. Nodes in the zone cannot reach each other either, so requests from clients \
+                  inside the zone also fail. Only existing instances are affected; an instance launched in the zone \
+                  during the fault has a working network. The fault ends when connectivity is restored.",
         settings: &[],
         sources: &[
             "Kubernetes documentation, \"Running in multiple zones\"",
@@ -176,7 +192,8 @@ pub(super) static ZONE_CUT: FaultEntry = FaultEntry {
     aim: Aim::Zone,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof: longer than the grace of a node, shorter than evictions take to begin (5 min)",
+        source: "rollproof estimate: longer than the node monitor grace period, but over before pod evictions begin (5 \
+                 min)",
     }),
     strike: zone_cut,
 };

@@ -11,8 +11,10 @@ use crate::world::messages::disturbance::{Disturbance, MasterProcess};
 pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "controller-manager-crash",
-        about: "A controller manager's process ends and is started again.",
-        details: "If it led, nobody updates endpoints, budgets or replicas until another has waited for its lease to expire (15 s) and filled its caches; a restarted process has a new identity and waits like the others.",
+        about: "A kube-controller-manager process crashes and is restarted.",
+        details: "If it was the leader, endpoints, PodDisruptionBudgets and replicas are not reconciled until its \
+                  lease has expired (15 s) and a new leader has synced its caches. The restarted process has a new \
+                  identity and waits for the lease like any other candidate.",
         settings: &SIGNAL,
         sources: &[
             "client-go tools/leaderelection/leaderelection.go",
@@ -23,7 +25,8 @@ pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::secs(2),
-        source: "kubernetes pkg/kubelet/kuberuntime: the first crash is restarted at once, when the kubelet next looks (1 s) and the container has started",
+        source: "kubernetes pkg/kubelet/kuberuntime: no back-off after the first crash, so the time is the kubelet's \
+                 next check (1 s) plus the container's startup",
     }),
     strike: controller_manager_crash,
 };
@@ -36,8 +39,10 @@ fn controller_manager_crash(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "scheduler-crash",
-        about: "A scheduler's process ends and is started again.",
-        details: "If it led, no pod is bound until another has waited for its lease to expire (15 s); from 1.22 one that goes by SIGTERM gives the lease back first.",
+        about: "A kube-scheduler process crashes and is restarted.",
+        details: "If it was the leader, no pods are scheduled until its lease has expired (15 s) and a new leader \
+                  takes over. From Kubernetes 1.22, a scheduler that receives SIGTERM releases its lease before it \
+                  exits.",
         settings: &SIGNAL,
         sources: &["client-go tools/leaderelection/leaderelection.go", "kubernetes PR 100305"],
     },
@@ -45,7 +50,8 @@ pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::secs(2),
-        source: "kubernetes pkg/kubelet/kuberuntime: the first crash is restarted at once, when the kubelet next looks (1 s) and the container has started",
+        source: "kubernetes pkg/kubelet/kuberuntime: no back-off after the first crash, so the time is the kubelet's \
+                 next check (1 s) plus the container's startup",
     }),
     strike: scheduler_crash,
 };
@@ -58,24 +64,32 @@ fn scheduler_crash(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "clock-drift",
-        about: "The clock of a master's machine runs at another pace: its controller manager and its scheduler measure leases wrongly.",
-        details: "Leases are judged by the time that passes on each candidate's own clock, so that a difference between clocks does no harm and a difference in pace does. A leader whose clock is slow believes in its lease after another has taken it (two lead at once); a follower whose clock is fast takes it from a leader that a gap of the API has kept from renewing. The repair is the usual pace.",
+        about: "A control-plane node's clock runs too fast or too slow, which disturbs leader election.",
+        details: "Affects kube-controller-manager and kube-scheduler. Each candidate measures lease expiry on its own \
+                  clock, so a constant offset between clocks is harmless but a different clock rate is not. A leader \
+                  with a slow clock keeps acting after another candidate has acquired the lease, so there are two \
+                  leaders. A follower with a fast clock takes the lease from a leader that could not renew it during a \
+                  brief API outage. When the fault ends, the clock runs at its normal rate.",
         settings: &CLOCK_DRIFT_SETTINGS,
         sources: &["client-go tools/leaderelection/leaderelection.go (clock skew rate)"],
     },
     set: FaultSet::Independent,
     aim: Aim::Master,
-    lasting: Some(Lasting { default: Span::mins(60), source: "rollproof: until somebody looks at the clocks" }),
+    lasting: Some(Lasting {
+        default: Span::mins(60),
+        source: "rollproof estimate: time until an operator checks the clocks",
+    }),
     strike: clock_drift,
 };
 
 static CLOCK_DRIFT_SETTINGS: [Setting; 1] = [Setting {
     key: "pace",
-    about: "The clock's pace, in percent of time.",
+    about: "Clock rate as a percentage of real time: 50 is half speed, 200 is double speed.",
     kind: Kind::Count { min: 1, max: 10_000 },
     default: "50",
     unit: "percent",
-    source: "rollproof: slower than the ratio of lease duration and renew deadline, 15 s and 10 s, allows",
+    source: "rollproof estimate: slower than leader election tolerates with a 15 s lease duration and a 10 s renew \
+             deadline",
 }];
 
 fn clock_drift(values: &Values, victim: Victim) -> Option<Strike> {

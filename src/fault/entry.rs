@@ -20,7 +20,7 @@ use crate::world::messages::disturbance::Disturbance;
 /// static CABLE: FaultEntry = FaultEntry {
 ///     entry: &Entry {
 ///         name: "pulled-cable",
-///         about: "Somebody pulls a machine's cable and plugs it in again.",
+///         about: "A node's network cable is unplugged and plugged in again.",
 ///         details: "",
 ///         settings: &[],
 ///         sources: &["the team's incident 7"],

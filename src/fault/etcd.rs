@@ -13,8 +13,10 @@ use crate::world::messages::disturbance::{Disturbance, MasterProcess};
 pub(super) static MEMBER_STOP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-member-stop",
-        about: "An etcd member stops; its data stays, and it restarts as the same member.",
-        details: "With SIGTERM a leader hands over after its client streams have closed, up to 7 s later; with SIGKILL the others elect one after their time-out. The repair is the start of the process.",
+        about: "An etcd member stops, keeps its data, and later restarts as the same member.",
+        details: "On SIGTERM, a leader transfers leadership after its client streams have closed, up to 7 s later. On \
+                  SIGKILL, the other members elect a new leader after the election timeout. The fault ends when the \
+                  process starts again.",
         settings: &SIGNAL,
         sources: &["etcd server/embed/etcd.go (Close)", "etcd raft/raft.go"],
     },
@@ -22,7 +24,8 @@ pub(super) static MEMBER_STOP: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::secs(30),
-        source: "rollproof: several election time-outs, well below the 80 s after which liveness restarts the API server",
+        source: "rollproof estimate: several election timeouts, but well below the 80 s after which the liveness probe \
+                 restarts the API server",
     }),
     strike: member_stop,
 };
@@ -35,8 +38,11 @@ fn member_stop(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static PEER_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-peer-cut",
-        about: "A partition between masters: one etcd member and the others do not reach each other; all else reaches the machine.",
-        details: "A member that led is followed by another after an election. The API server beside it still runs and is asked, and cannot serve, since its member has no quorum; where the load balancer only checks for a connection it stays in use. The repair is the path.",
+        about: "A network partition separates one etcd member from its peers; other traffic to its node still works.",
+        details: "If the member was the leader, the others elect a new one. The API server on the same node keeps \
+                  running and receiving requests, but cannot serve them because its etcd member has no quorum. A load \
+                  balancer that only checks TCP connections keeps that API server in rotation. The fault ends when \
+                  connectivity is restored.",
         settings: &[],
         sources: &["etcd documentation, \"Failure modes\": network partition", "arXiv 1901.04946 (gray failure)"],
     },
@@ -44,7 +50,7 @@ pub(super) static PEER_CUT: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(2),
-        source: "rollproof: longer than an election, shorter than an operator takes",
+        source: "rollproof estimate: longer than a leader election, shorter than an operator's response time",
     }),
     strike: peer_cut,
 };
@@ -61,8 +67,12 @@ fn peer_cut(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static LEADER_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-leader-cut",
-        about: "An etcd member and the leader do not reach each other, while both reach all others.",
-        details: "For a leader it is the follower after it. The member that is cut off serves nobody and campaigns. With pre-vote (etcd 3.5) the others refuse, and nothing else happens; before, its term grows with each campaign, and when the path is back the leader steps down before the newer term: a second outage for all. The repair is the path.",
+        about: "An etcd member and the etcd leader cannot reach each other, but both reach all other members.",
+        details: "If the target is the leader, it is cut off from the next follower. The cut-off member serves no \
+                  requests and starts elections. With pre-vote (etcd 3.5) the other members reject these, and nothing \
+                  else happens. In earlier versions each election raises the member's term, so the leader steps down \
+                  when connectivity returns, which causes a second, cluster-wide outage. The fault ends when \
+                  connectivity is restored.",
         settings: &[],
         sources: &[
             "Cloudflare, \"A Byzantine failure in the real world\", 2020",
@@ -73,7 +83,7 @@ pub(super) static LEADER_CUT: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(2),
-        source: "rollproof: longer than an election, shorter than an operator takes",
+        source: "rollproof estimate: longer than a leader election, shorter than an operator's response time",
     }),
     strike: leader_cut,
 };
@@ -90,8 +100,12 @@ fn leader_cut(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-slow-disk",
-        about: "Each write to the disk of an etcd member takes at least `fsync`.",
-        details: "A slow follower costs nothing: the majority does not wait for it. A slow leader hands no commit on before its own disk has the entry, so each write to the API waits. The longest `fsync` is shorter than an election time-out of 1 s: heartbeats come late, and not too late. That a disk which stands still for longer costs a leader its office is not modelled. The repair is a disk as before.",
+        about: "An etcd member's disk is slow: every write takes at least the time set in `fsync`.",
+        details: "A slow follower has no effect, because the quorum does not wait for it. A slow leader delays every \
+                  API write, because it passes on a commit only after the entry is on its own disk. The maximum \
+                  `fsync` is below the 1 s election timeout, so heartbeats are late but trigger no election. Longer \
+                  disk stalls that cause a leader change are not simulated. When the fault ends, disk latency returns \
+                  to normal.",
         settings: &SLOW_DISK_SETTINGS,
         sources: &[
             "etcd server/etcdserver/raft.go (start)",
@@ -102,18 +116,19 @@ pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof: until a neighbour on the disk is quiet, or its burst credit is back",
+        source: "rollproof estimate: time until a noisy neighbor stops or the disk's burst credits recover",
     }),
     strike: slow_disk,
 };
 
 static SLOW_DISK_SETTINGS: [Setting; 1] = [Setting {
     key: "fsync",
-    about: "The least that a write to the disk takes.",
+    about: "Minimum latency of each disk write.",
     kind: Kind::Duration { min: Span::millis(10), max: Span::millis(900) },
     default: "\"500ms\"",
     unit: "",
-    source: "etcd documentation, FAQ: a p99 above 10 ms is slow already; half a second is a disk without burst credit",
+    source: "etcd documentation, FAQ: a p99 above 10 ms is already slow; 500 ms is an estimate for a disk that has run \
+             out of burst credits",
 }];
 
 fn slow_disk(values: &Values, victim: Victim) -> Option<Strike> {
@@ -128,8 +143,11 @@ fn slow_disk(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static CORRUPT_DATA: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-corrupt-data",
-        about: "The data on the disk of an etcd member are corrupt, which it finds when it starts next: it does not run until they are brought back.",
-        details: "Nothing is seen of it before the process or its machine restarts; then the group has one member less than the plan counts with. A disk that returns with a new machine (kops) brings the corruption along; a member that is removed and joins anew starts without. The repair is the others' data.",
+        about: "An etcd member's data is corrupted: after its next restart, it stays down until the data is restored.",
+        details: "The corruption goes unnoticed until the process or its node restarts. After that, etcd has one \
+                  member fewer than the upgrade plan expects. A disk that is reattached to a replacement instance \
+                  (kOps) is still corrupt; a member that is removed and added again starts with clean data. The fault \
+                  ends when the data is restored from the other members.",
         settings: &[],
         sources: &["etcd documentation, \"Data corruption\"", "etcd server/storage/wal (ErrCRCMismatch)"],
     },
@@ -137,7 +155,8 @@ pub(super) static CORRUPT_DATA: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(30),
-        source: "rollproof: until somebody has removed the member and added it anew with the data of the others",
+        source: "rollproof estimate: time for an operator to remove the member and add it again with data from its \
+                 peers",
     }),
     strike: corrupt_data,
 };
@@ -154,8 +173,12 @@ fn corrupt_data(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static NO_SPACE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-no-space",
-        about: "etcd has reached its quota of space: all members take deletions only (the alarm NOSPACE).",
-        details: "API servers stay ready and answer reads; each write but the last removal of a pod or a node is answered with 500. Leases are writes: leaders of the controller manager and the scheduler lose theirs, and kubelets cannot renew their nodes'. Nothing is scheduled, no endpoint changes. The repair is the disarmed alarm; nodes that were not heard of for longer than their grace may be marked then, for as long as their next renewal takes.",
+        about: "etcd exceeds its storage quota (NOSPACE alarm) and rejects all writes except deletions.",
+        details: "API servers stay ready and serve reads, but every write except the final deletion of a Pod or Node \
+                  fails with HTTP 500. Lease renewals are writes too: kube-controller-manager and kube-scheduler lose \
+                  leadership, and kubelets cannot renew their node leases. No pods are scheduled and no endpoints are \
+                  updated. The fault ends when the alarm is disarmed. Nodes whose last heartbeat is older than the \
+                  node monitor grace period may then be marked NotReady until their next renewal.",
         settings: &[],
         sources: &[
             "etcd documentation, \"Maintenance\": space quota",
@@ -166,7 +189,7 @@ pub(super) static NO_SPACE: FaultEntry = FaultEntry {
     aim: Aim::Cluster,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof: until somebody has compacted, defragmented and disarmed the alarm",
+        source: "rollproof estimate: time for an operator to compact and defragment etcd and disarm the alarm",
     }),
     strike: no_space,
 };
@@ -183,8 +206,10 @@ fn no_space(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static DATA_LOSS: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-data-loss",
-        about: "The data of all etcd members is lost; the repair is the restore of the newest snapshot.",
-        details: "Members stop and cannot start. After `lasting` an operator restores the newest snapshot that the plan has taken (step `etcd-snapshot`), which takes two minutes more: what was written since is lost. Where no snapshot was taken nothing brings the cluster back.",
+        about: "All etcd members lose their data, and the cluster must be restored from the latest snapshot.",
+        details: "All members stop and cannot start. After `lasting`, an operator restores the latest snapshot that \
+                  the upgrade plan took (step `etcd-snapshot`), which takes another two minutes. Everything written \
+                  after the snapshot is lost. Without a snapshot, the cluster never recovers.",
         settings: &[],
         sources: &["etcd op-guide/recovery", "Kubernetes documentation, Operating etcd clusters"],
     },
@@ -192,7 +217,7 @@ pub(super) static DATA_LOSS: FaultEntry = FaultEntry {
     aim: Aim::Api,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof: somebody notices, decides, and finds the snapshot",
+        source: "rollproof estimate: time for an operator to notice, decide to restore, and find the snapshot",
     }),
     strike: data_loss,
 };

@@ -11,8 +11,9 @@ use crate::world::messages::disturbance::Disturbance;
 pub(super) static KUBELET_RESTART: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "kubelet-restart",
-        about: "A kubelet's process restarts; containers run on.",
-        details: "The new process has forgotten all results of probes, so pods with a readiness probe turn not Ready until it has passed once more. Needs no repair.",
+        about: "A kubelet restarts; the containers on its node keep running.",
+        details: "The restarted kubelet has lost all probe results, so pods with a readiness probe become not Ready \
+                  until the probe passes again. The node recovers on its own.",
         settings: &[],
         sources: &["kubernetes pkg/kubelet/prober/prober_manager.go", "kubernetes issues 78733, 100277"],
     },
@@ -31,19 +32,22 @@ fn kubelet_restart(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static KUBELET_START_FAILURE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "kubelet-start-failure",
-        about: "The kubelet of a machine ends, and every start of it fails.",
-        details: "A flag that its version no longer knows, a certificate that has expired, a broken configuration. Containers run on unwatched, heartbeats stop, and a machine that boots meanwhile never registers. systemd starts it again every 10 s, in vain until the repair, which is taken as the start that succeeds.",
+        about: "A node's kubelet exits and fails on every restart.",
+        details: "Typical causes are a removed flag, an expired certificate or an invalid configuration. Containers \
+                  keep running unsupervised and node heartbeats stop. An instance that boots during the fault does not \
+                  register. systemd retries every 10 s; the fault ends with the first successful start.",
         settings: &[],
         sources: &[
             "kubernetes/release cmd/krel/templates/latest/kubelet/kubelet.service: Restart=always, RestartSec=10",
-            "kubernetes CHANGELOG-1.24: --network-plugin and --cni-conf-dir removed with dockershim, a kubelet that is given them exits",
+            "kubernetes CHANGELOG-1.24: --network-plugin and --cni-conf-dir were removed with dockershim; the kubelet \
+             exits if they are set",
         ],
     },
     set: FaultSet::Independent,
     aim: Aim::Node,
     lasting: Some(Lasting {
         default: Span::mins(20),
-        source: "rollproof: until an operator has read its log and mended its configuration",
+        source: "rollproof estimate: time for an operator to read the kubelet's log and fix its configuration",
     }),
     strike: kubelet_start_failure,
 };
@@ -57,8 +61,9 @@ fn kubelet_start_failure(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static KUBE_PROXY_RESTART: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "kube-proxy-restart",
-        about: "A kube-proxy's process restarts; the kernel's rules stay as they are.",
-        details: "Until its first sync is done, the rules of its node do not follow the endpoints. Needs no repair.",
+        about: "A kube-proxy restarts; its existing rules stay in the kernel.",
+        details: "The node's Service rules do not reflect endpoint changes until kube-proxy completes its first sync. \
+                  The node recovers on its own.",
         settings: &[],
         sources: &["kubernetes pkg/proxy/iptables/proxier.go"],
     },

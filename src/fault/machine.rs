@@ -11,8 +11,9 @@ use crate::world::messages::disturbance::Disturbance;
 pub(super) static NODE_POWER_OFF: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-power-off",
-        about: "A machine loses power: everything on it falls silent, and no socket closes.",
-        details: "Peers find out by their own time-outs, the cluster by missed heartbeats. The repair is power: the machine boots and its kubelet comes back.",
+        about: "A node loses power: everything on it stops responding, and connections are not closed.",
+        details: "Peers detect the failure through their own timeouts, and the control plane through missed \
+                  heartbeats. When the fault ends, power is restored, the node boots and its kubelet starts.",
         settings: &[],
         sources: &[
             "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go",
@@ -23,7 +24,8 @@ pub(super) static NODE_POWER_OFF: FaultEntry = FaultEntry {
     aim: Aim::Node,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof: longer than the detection of a dead node, shorter than its eviction with the default toleration",
+        source: "rollproof estimate: long enough for the node to become NotReady, but over before the default \
+                 toleration expires and its pods are evicted",
     }),
     strike: node_power_off,
 };
@@ -37,8 +39,9 @@ fn node_power_off(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static NODE_LINK_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-link-cut",
-        about: "A machine's network link goes down; what runs on it runs on.",
-        details: "The cluster sees what it sees of a dead machine, but the pods still run, and come back with the link. The repair is the link.",
+        about: "A node loses network connectivity; its pods keep running.",
+        details: "To the cluster the node looks dead, but its pods keep running and are available again as soon as the \
+                  network recovers. The fault ends when connectivity is restored.",
         settings: &[],
         sources: &["kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go"],
     },
@@ -46,7 +49,7 @@ pub(super) static NODE_LINK_CUT: FaultEntry = FaultEntry {
     aim: Aim::Node,
     lasting: Some(Lasting {
         default: Span::mins(2),
-        source: "rollproof: longer than the detection of a dead node (40 s, from Kubernetes 1.32 50 s)",
+        source: "rollproof estimate: longer than the node monitor grace period (40 s; 50 s from Kubernetes 1.32)",
     }),
     strike: node_link_cut,
 };
@@ -60,8 +63,11 @@ fn node_link_cut(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-flapping",
-        about: "The network link of a machine goes down and comes back, again and again: its node flaps between Ready and not.",
-        details: "What runs on it runs on, out of reach while the link is down. With `down` longer than the node grace of the controllers its Ready condition follows, its pods leave the endpoints and come back; with a shorter one only the requests are lost. The repair is a link that stays.",
+        about: "A node's network link goes down and up repeatedly, so the node flaps between Ready and NotReady.",
+        details: "Its pods keep running but are unreachable while the link is down. If `down` exceeds the node monitor \
+                  grace period, the node's Ready condition flaps too, and its pods are removed from their endpoints \
+                  and added back. With a shorter `down`, requests fail but the node stays Ready. When the fault ends, \
+                  the link stays up.",
         settings: &NODE_FLAPPING_SETTINGS,
         sources: &[
             "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go",
@@ -70,26 +76,29 @@ pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
     },
     set: FaultSet::Independent,
     aim: Aim::Node,
-    lasting: Some(Lasting { default: Span::mins(10), source: "rollproof: some turns of the default period" }),
+    lasting: Some(Lasting {
+        default: Span::mins(10),
+        source: "rollproof estimate: several cycles at the default `down` and `up` times",
+    }),
     strike: node_flapping,
 };
 
 static NODE_FLAPPING_SETTINGS: [Setting; 2] = [
     Setting {
         key: "down",
-        about: "How long the link is down at a time.",
+        about: "How long the network link stays down in each cycle.",
         kind: TURN,
         default: "\"60s\"",
         unit: "",
-        source: "rollproof: longer than the node grace of 40 s, 50 s from 1.32",
+        source: "rollproof estimate: longer than the node monitor grace period (40 s; 50 s from Kubernetes 1.32)",
     },
     Setting {
         key: "up",
-        about: "How long it is up between.",
+        about: "How long the network link stays up in each cycle.",
         kind: TURN,
         default: "\"60s\"",
         unit: "",
-        source: "rollproof: long enough for the node to be Ready again",
+        source: "rollproof estimate: long enough for the node to become Ready again",
     },
 ];
 const TURN: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(60) };
@@ -107,8 +116,11 @@ fn node_flapping(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "slow-node",
-        about: "A machine is short of processor and disk: pods on it start, stop and answer slowly.",
-        details: "Its kubelet and container runtime take `factor` times as long for what they begin meanwhile (sandbox, start and removal of a container; a pull of an image depends on the network and is as fast as elsewhere), and each request to its pods takes twice as long, as while they warm up. Its heartbeats are in time, so nobody calls it sick.",
+        about: "A node is starved of CPU and disk I/O: its pods start, stop and respond slowly.",
+        details: "Kubelet and container runtime operations that begin during the fault (creating a sandbox, starting \
+                  or removing a container) take `factor` times as long. Image pulls depend on the network and are not \
+                  affected. Requests to the node's pods take twice as long, as they do during warm-up. Heartbeats \
+                  arrive on time, so the node stays Ready.",
         settings: &SLOW_NODE_SETTINGS,
         sources: &[
             "arXiv 1901.04946 (gray failure)",
@@ -117,17 +129,17 @@ pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
     },
     set: FaultSet::Independent,
     aim: Aim::Node,
-    lasting: Some(Lasting { default: Span::mins(10), source: "rollproof: longer than the drain of a node" }),
+    lasting: Some(Lasting { default: Span::mins(10), source: "rollproof estimate: longer than a node drain" }),
     strike: slow_node,
 };
 
 static SLOW_NODE_SETTINGS: [Setting; 1] = [Setting {
     key: "factor",
-    about: "How many times as long the work of its kubelet and runtime takes.",
+    about: "Slowdown factor for kubelet and container runtime operations on the node.",
     kind: Kind::Count { min: 2, max: 100 },
     default: "4",
     unit: "times",
-    source: "rollproof: a disk whose burst credit is spent (gp2: 100 instead of 3,000 operations a second) is worse",
+    source: "rollproof estimate: milder than a disk that has run out of burst credits (gp2: 100 instead of 3,000 IOPS)",
 }];
 
 fn slow_node(values: &Values, victim: Victim) -> Option<Strike> {
@@ -143,11 +155,13 @@ fn slow_node(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static REBOOT_NEVER_RETURNS: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "reboot-never-returns",
-        about: "The boot of a machine hangs: the one under way, or else its next.",
-        details: "A file system that waits for a check, a kernel that does not load, a console that asks. A machine that runs goes on until somebody reboots it. The repair is power off and on: it boots anew. One that is replaced meanwhile needs none.",
+        about: "A node hangs while booting: during the current boot or, if it is running, at its next reboot.",
+        details: "Typical causes are a pending file system check, a kernel that fails to load, or a console prompt. A \
+                  running node is not affected until it is rebooted. When the fault ends, the node is power-cycled and \
+                  boots normally. Replacing the node also ends the problem.",
         settings: &[],
         sources: &[
-            "kubereboot/kured issues: nodes that do not come back keep the lock",
+            "kubereboot/kured issues: a node that does not return from a reboot keeps the lock",
             "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go",
         ],
     },
@@ -155,7 +169,7 @@ pub(super) static REBOOT_NEVER_RETURNS: FaultEntry = FaultEntry {
     aim: Aim::Node,
     lasting: Some(Lasting {
         default: Span::mins(30),
-        source: "rollproof: until somebody is called, looks and presses the button",
+        source: "rollproof estimate: time for an operator to be paged, investigate and power-cycle the node",
     }),
     strike: reboot_never_returns,
 };
@@ -172,8 +186,10 @@ fn reboot_never_returns(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "volume-stuck",
-        about: "The cloud's detaching of a machine's volumes hangs: their pods cannot start anywhere else.",
-        details: "The pod that has moved waits in ContainerCreating, and with it a StatefulSet's next pod and a budget. The attach-detach controller tries again with growing pauses, up to 2 min 2 s. The repair is the cloud's; each volume goes at the next try.",
+        about: "Detaching volumes from a node hangs, so the pods that use them cannot start on another node.",
+        details: "The replacement pod stays in ContainerCreating, which can also block the next pod of a StatefulSet \
+                  and evictions under a PodDisruptionBudget. The attach-detach controller retries with exponential \
+                  back-off of up to 2 min 2 s. After the fault ends, each volume detaches at the next retry.",
         settings: &[],
         sources: &[
             "kubernetes pkg/controller/volume/attachdetach/reconciler/reconciler.go",
@@ -184,7 +200,7 @@ pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
     aim: Aim::VolumeHost,
     lasting: Some(Lasting {
         default: Span::mins(20),
-        source: "rollproof: until somebody has forced the detachment at the cloud",
+        source: "rollproof estimate: time for an operator to force-detach the volumes at the cloud provider",
     }),
     strike: volume_stuck,
 };

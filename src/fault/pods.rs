@@ -12,8 +12,9 @@ use crate::world::traffic::TrafficDisturbance;
 pub(super) static POD_DELETE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "pod-delete",
-        about: "Somebody deletes a pod: no budget is asked.",
-        details: "As kubectl delete pod: the pod gets its grace period, and its ReplicaSet replaces it. Needs no repair.",
+        about: "A pod is deleted directly, which bypasses PodDisruptionBudgets.",
+        details: "Equivalent to `kubectl delete pod`: the pod gets its termination grace period, and its ReplicaSet \
+                  creates a replacement. The workload recovers on its own.",
         settings: &[],
         sources: &["kubernetes pkg/registry/core/pod/strategy.go"],
     },
@@ -32,8 +33,10 @@ fn pod_delete(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static POD_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "pod-crash",
-        about: "A pod's container dies; the kubelet restarts it.",
-        details: "The process ends at once and its connections close. The kubelet restarts the first crash at once and later ones after 10, 20, 40 s and so on. Needs no repair.",
+        about: "A pod's container crashes, and the kubelet restarts it.",
+        details: "The process exits immediately and its connections close. The kubelet restarts the container \
+                  immediately after the first crash, and with a back-off of 10 s, 20 s, 40 s and so on after further \
+                  crashes. The pod recovers on its own.",
         settings: &[],
         sources: &["kubernetes pkg/kubelet/kuberuntime/kuberuntime_manager.go (doBackOff)"],
     },
@@ -52,8 +55,12 @@ fn pod_crash(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static MEMORY_KILL: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "memory-kill",
-        about: "A pod's container is killed for its memory (OOMKilled), and again after each start until its leak is mended.",
-        details: "The kernel kills the process at once: no hook, no SIGTERM, its connections close. The kubelet restarts it, the first time at once, then after 10, 20, 40 s and so on (CrashLoopBackOff). Started again, it fills its memory anew in `fills`. The repair mends the leak; what waits in back-off waits on.",
+        about: "A pod's container leaks memory and is OOMKilled after every start until the leak is fixed.",
+        details: "The kernel kills the process immediately, without a preStop hook or SIGTERM, and its connections \
+                  close. The kubelet restarts it immediately the first time, then after 10 s, 20 s, 40 s and so on \
+                  (CrashLoopBackOff). After each start, the container runs out of memory again in the time set in \
+                  `fills`. When the fault ends, the leak is fixed, but a container in back-off still waits for its \
+                  next restart.",
         settings: &MEMORY_KILL_SETTINGS,
         sources: &[
             "Kubernetes documentation, \"Assign Memory Resources to Containers and Pods\"",
@@ -64,18 +71,18 @@ pub(super) static MEMORY_KILL: FaultEntry = FaultEntry {
     aim: Aim::Pod,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof: until somebody has raised the limit or rolled the leak back",
+        source: "rollproof estimate: time for an operator to raise the memory limit or roll back the release",
     }),
     strike: memory_kill,
 };
 
 static MEMORY_KILL_SETTINGS: [Setting; 1] = [Setting {
     key: "fills",
-    about: "How long after its start the container has filled its memory.",
+    about: "Time from the container's start until it runs out of memory.",
     kind: Kind::Duration { min: Span::ZERO, max: Span::mins(60) },
     default: "\"60s\"",
     unit: "",
-    source: "rollproof: longer than a start, shorter than the back-off is forgotten",
+    source: "rollproof estimate: longer than container startup, but too short for the restart back-off to reset",
 }];
 
 fn memory_kill(values: &Values, victim: Victim) -> Option<Strike> {
@@ -95,8 +102,10 @@ fn memory_kill(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static SANDBOX_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "sandbox-crash",
-        about: "The process that holds a pod's sandbox (its pause container) dies; the app's process runs on.",
-        details: "The kubelet finds it within a second, takes the pod out of service, stops its container with hook and grace period, and makes a new sandbox and container for the same pod. Needs no repair.",
+        about: "A pod's sandbox (pause container) dies while the application process keeps running.",
+        details: "The kubelet detects this within a second and marks the pod not Ready. It stops the container with \
+                  the preStop hook and termination grace period, then creates a new sandbox and container for the same \
+                  pod. The pod recovers on its own.",
         settings: &[],
         sources: &[
             "kubernetes pkg/kubelet/kuberuntime/kuberuntime_manager.go (podSandboxChanged, computePodActions)",
@@ -118,8 +127,11 @@ fn sandbox_crash(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "image-crash-loop",
-        about: "Containers of an app that start meanwhile crash, again and again: a bad image, or a configuration that it does not bear.",
-        details: "What runs already runs on. Each container that is started while the fault lasts, in a new pod or again in an old one, ends by itself `after` its start; the kubelet starts it again after 10, 20, 40 s and so on, at most 5 min (CrashLoopBackOff). A container that answers its readiness probe before it crashes is an endpoint for that long. The repair makes later starts good.",
+        about: "Newly started containers of a workload crash repeatedly, as with a bad image or configuration.",
+        details: "Running containers are not affected. Every container that starts during the fault, in a new or an \
+                  existing pod, exits after the time set in `after`. The kubelet restarts it after 10 s, 20 s, 40 s \
+                  and so on, up to 5 min (CrashLoopBackOff). A container that passes its readiness probe first \
+                  receives traffic until it crashes. Containers that start after the fault ends run normally.",
         settings: &IMAGE_CRASH_LOOP_SETTINGS,
         sources: &[
             "Kubernetes documentation, \"Pod Lifecycle\" (CrashLoopBackOff)",
@@ -128,17 +140,20 @@ pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
     },
     set: FaultSet::Correlated,
     aim: Aim::App,
-    lasting: Some(Lasting { default: Span::mins(15), source: "rollproof: until somebody has put the image right" }),
+    lasting: Some(Lasting {
+        default: Span::mins(15),
+        source: "rollproof estimate: time for an operator to fix the image",
+    }),
     strike: image_crash_loop,
 };
 
 static IMAGE_CRASH_LOOP_SETTINGS: [Setting; 1] = [Setting {
     key: "after",
-    about: "How long after its start a container crashes.",
+    about: "Time from a container's start until it crashes.",
     kind: Kind::Duration { min: Span::ZERO, max: Span::mins(60) },
     default: "\"300ms\"",
     unit: "",
-    source: "rollproof: a process that does not bear its configuration ends before it listens",
+    source: "rollproof estimate: a process with an invalid configuration exits before it starts listening",
 }];
 
 fn image_crash_loop(values: &Values, victim: Victim) -> Option<Strike> {
@@ -158,8 +173,11 @@ fn image_crash_loop(values: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "image-never-ready",
-        about: "Containers of an app that start meanwhile run and never listen: an image, or something it waits for, that is not there.",
-        details: "Their readiness probe fails, so they are no endpoints, and a rollout or a drain that counts on them waits; a liveness probe restarts them. What listens already serves on. The repair lets those that run come to listen, in the time of a start.",
+        about: "Newly started containers of a workload run but never listen, as with a bad image or a missing \
+                dependency.",
+        details: "Their readiness probes fail, so they receive no traffic, and any rollout or drain that depends on \
+                  them is blocked. A liveness probe restarts them. Containers that are already listening keep serving. \
+                  After the fault ends, the affected containers start listening within their normal startup time.",
         settings: &[],
         sources: &["Kubernetes documentation, \"Configure Liveness, Readiness and Startup Probes\""],
     },
@@ -167,7 +185,7 @@ pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {
     aim: Aim::App,
     lasting: Some(Lasting {
         default: Span::mins(15),
-        source: "rollproof: until somebody has put what it waits for right",
+        source: "rollproof estimate: time for an operator to restore the missing dependency",
     }),
     strike: image_never_ready,
 };

@@ -8,11 +8,11 @@ use crate::world::messages::disturbance::{Disturbance, MasterProcess, Signal};
 /// How the process ends.
 pub(super) static SIGNAL: [Setting; 1] = [Setting {
     key: "signal",
-    about: "How the process is asked to go: with leave (SIGTERM) or at once (SIGKILL).",
+    about: "Signal that stops the process: `term` (SIGTERM, graceful) or `kill` (SIGKILL, immediate).",
     kind: Kind::Choice(&["kill", "term"]),
     default: "\"kill\"",
     unit: "",
-    source: "rollproof: a crash gives no leave",
+    source: "rollproof estimate: a crash allows no graceful shutdown",
 }];
 
 /// The process of the victim stops by the signal that was chosen, and is started as repair.

@@ -12,8 +12,11 @@ use crate::world::traffic::TrafficDisturbance;
 pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "webhook-backend-down",
-        about: "The pods behind an admission webhook crash together, and crash again until they are mended.",
-        details: "What the webhook must be asked about (`failure_policy` Fail) is refused meanwhile; what it may miss (Ignore) is let through, late where the call falls silent. A moment (300 ms) after each start a container crashes again, so that no endpoint answers. After the repair the next start lives: a pod in back-off waits for it, up to 5 min.",
+        about: "All pods behind an admission webhook crash at once and keep crashing until the fault ends.",
+        details: "With `failure_policy` Fail, API requests that match the webhook are rejected. With Ignore they are \
+                  admitted, after a delay if the webhook call times out. Each container crashes 300 ms after it \
+                  starts, so no endpoint responds. After the fault ends, the next restart succeeds, but a pod in \
+                  CrashLoopBackOff may wait up to 5 min for it.",
         settings: &[],
         sources: &[
             "k8s.io/apiserver pkg/admission/plugin/webhook",
@@ -24,7 +27,7 @@ pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {
     aim: Aim::Webhook,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof: until somebody has restarted it, or taken the webhook away",
+        source: "rollproof estimate: time for an operator to restart the backend or remove the webhook",
     }),
     strike: webhook_backend_down,
 };
@@ -46,8 +49,11 @@ fn webhook_backend_down(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static DNS_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "dns-down",
-        about: "Cluster DNS answers nobody: names of Services are not resolved.",
-        details: "Clients inside the cluster resolve a name for each new connection, and lose its request at once (`dns`). Connections that stand are used on, so a pool of kept-alive ones loses only what it opens; clients outside have a resolver of their own. What a tier in front of an app asks is not concerned. The repair is DNS.",
+        about: "Cluster DNS is down: Service names do not resolve.",
+        details: "In-cluster clients resolve a name for each new connection, so those requests fail immediately (loss \
+                  cause `dns`). Established connections keep working, so a keep-alive pool fails only when it opens a \
+                  new connection. External clients use their own resolver and are not affected; neither are requests \
+                  from a proxy tier in front of a workload. The fault ends when DNS recovers.",
         settings: &[],
         sources: &["Kubernetes documentation, \"DNS for Services and Pods\"", "CoreDNS manual, errors and SERVFAIL"],
     },
@@ -55,7 +61,7 @@ pub(super) static DNS_DOWN: FaultEntry = FaultEntry {
     aim: Aim::Cluster,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof: until somebody has rolled a bad configuration back",
+        source: "rollproof estimate: time for an operator to roll back a bad DNS configuration",
     }),
     strike: dns_down,
 };
@@ -70,8 +76,11 @@ fn dns_down(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static REGISTRY_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "registry-down",
-        about: "The registry answers each pull of an image with an error (ErrImagePull).",
-        details: "A pod whose image is on its node already starts as ever; one on a new node waits: its kubelet pulls again after 10, 20, 40 s and so on, at most 5 min (ImagePullBackOff), and a pull that is under way fails at its end. After the repair the next pull succeeds, which may be minutes later.",
+        about: "The image registry is down: every image pull fails (ErrImagePull).",
+        details: "Pods whose image is cached on the node start normally. Pods on new nodes wait while the kubelet \
+                  retries after 10 s, 20 s, 40 s and so on, up to 5 min (ImagePullBackOff). A pull that is in progress \
+                  fails when it would have completed. After the fault ends, the next retry succeeds, which may be \
+                  minutes later.",
         settings: &[],
         sources: &[
             "kubernetes pkg/kubelet/images/image_manager.go (EnsureImageExists)",
@@ -82,7 +91,7 @@ pub(super) static REGISTRY_DOWN: FaultEntry = FaultEntry {
     aim: Aim::Cluster,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof: a short outage; public ones have lasted hours",
+        source: "rollproof estimate: a short outage; publicly reported registry outages lasted hours",
     }),
     strike: registry_down,
 };
@@ -99,24 +108,28 @@ fn registry_down(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static REGISTRY_THROTTLED: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "registry-throttled",
-        about: "The registry is slow: a pull of an image takes `factor` times as long.",
-        details: "Whoever waits for pods on new nodes waits as much longer. A pull keeps the pace at which it began.",
+        about: "The image registry is slow: image pulls take `factor` times as long.",
+        details: "Pods on new nodes start later, which delays any upgrade step that waits for them. Each pull keeps \
+                  the speed that it had when it began.",
         settings: &REGISTRY_THROTTLED_SETTINGS,
         sources: &["Kubernetes documentation, \"Images\"", "Docker documentation, \"Docker Hub usage and limits\""],
     },
     set: FaultSet::Correlated,
     aim: Aim::Cluster,
-    lasting: Some(Lasting { default: Span::mins(30), source: "rollproof: longer than the replacement of a node" }),
+    lasting: Some(Lasting {
+        default: Span::mins(30),
+        source: "rollproof estimate: longer than it takes to replace a node",
+    }),
     strike: registry_throttled,
 };
 
 static REGISTRY_THROTTLED_SETTINGS: [Setting; 1] = [Setting {
     key: "factor",
-    about: "How many times as long a pull takes.",
+    about: "Slowdown factor for image pulls.",
     kind: Kind::Count { min: 2, max: 1_000 },
     default: "10",
     unit: "times",
-    source: "rollproof: a link shared by all new nodes of a roll",
+    source: "rollproof estimate: all new nodes of a rolling update share one network link",
 }];
 
 fn registry_throttled(values: &Values, victim: Victim) -> Option<Strike> {

@@ -220,14 +220,14 @@ impl Target {
 impl fmt::Display for Aim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Aim::Node | Aim::VolumeHost => "a machine such as `master-1`",
-            Aim::Master => "a master such as `master-1`",
+            Aim::Node | Aim::VolumeHost => "a node such as `master-1`",
+            Aim::Master => "a control-plane node such as `master-1`",
             Aim::Pod => "a pod such as `web-0`",
-            Aim::Zone => "a failure domain such as `zone-1`",
-            Aim::Group => "a group of machines such as `masters` or a pool",
-            Aim::App => "an app such as `web`",
-            Aim::Webhook => "a webhook, by its name",
-            Aim::Api | Aim::Account | Aim::Plan | Aim::Cluster => "nothing: it takes no target",
+            Aim::Zone => "a zone such as `zone-1`",
+            Aim::Group => "a node group: `masters` or the name of a node pool",
+            Aim::App => "a workload such as `web`",
+            Aim::Webhook => "the name of a webhook",
+            Aim::Api | Aim::Account | Aim::Plan | Aim::Cluster => "no target",
         })
     }
 }
@@ -334,14 +334,14 @@ fn unknown(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
             .chain(spec.pools.iter().map(|pool| (pool.name.clone(), 1, pool.count)))
             .collect(),
     };
-    let what = format!("`{label}` is no target of this fault, which hits {aim}");
+    let what = format!("invalid target `{label}`: this fault takes {aim}");
     if let Some((stem, number)) = numbered(label)
         && let Some((stem, first, count)) = groups.iter().find(|(name, _, _)| name == stem)
         && number.wrapping_sub(*first) >= *count
     {
         let help = match count {
-            0 => format!("there is no `{stem}`"),
-            _ => format!("they go from `{stem}-{first}` to `{stem}-{}`", first + count - 1),
+            0 => format!("`{stem}` has no nodes or pods to target"),
+            _ => format!("valid targets range from `{stem}-{first}` to `{stem}-{}`", first + count - 1),
         };
         return UnknownTarget { what, help };
     }
@@ -358,11 +358,11 @@ fn unknown(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
     });
     let help = match near {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None if aim == Aim::Webhook && known.is_empty() => "the scenario has no webhook".to_owned(),
-        None if known.is_empty() => "leave `target` out".to_owned(),
+        None if aim == Aim::Webhook && known.is_empty() => "the scenario defines no webhook".to_owned(),
+        None if known.is_empty() => "remove `target`".to_owned(),
         None => {
             let shown: Vec<String> = known.iter().take(LISTED).map(|name| format!("`{name}`")).collect();
-            format!("targets are such as {}", shown.join(", "))
+            format!("valid targets include {}", shown.join(", "))
         }
     };
     UnknownTarget { what, help }

@@ -10,20 +10,24 @@ use crate::world::messages::disturbance::Disturbance;
 pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "orchestrator-crash",
-        about: "The upgrade's own tool dies in mid-plan and is started again.",
-        details: "What it asked for goes on: machines that were launched come, pods that were evicted go. The new process knows nothing but what the cluster shows: it begins its plan anew, leaves what is at the new version alone, takes machines that were launched ahead or detached for its own, and finishes nodes that were upgraded but are still cordoned. Until then everything stays as it is.",
+        about: "The upgrade tool crashes in the middle of the upgrade and is restarted.",
+        details: "Operations already requested continue: launched instances boot and evicted pods terminate. Nothing \
+                  else changes until the tool restarts. The restarted tool knows only the cluster's current state and \
+                  runs its plan from the beginning. It skips nodes that are at the target version, adopts surge and \
+                  detached instances, and finishes nodes that were upgraded but are still cordoned.",
         settings: &[],
         sources: &[
-            "kops pkg/instancegroups/instancegroups.go: detached instances are rolled, too",
+            "kops pkg/instancegroups/instancegroups.go: detached instances are also replaced",
             "cluster-api, karpenter, machine-config-operator: controllers reconcile from the API",
-            "kubernetes cmd/kubeadm/app/phases/upgrade/staticpods.go: equal manifests are skipped",
+            "kubernetes cmd/kubeadm/app/phases/upgrade/staticpods.go: unchanged manifests are skipped",
         ],
     },
     set: FaultSet::Independent,
     aim: Aim::Plan,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof: an operator who looks at the terminal, or a controller that is scheduled anew",
+        source: "rollproof estimate: time for an operator to notice the crash, or for a controller pod to be \
+                 rescheduled",
     }),
     strike: orchestrator_crash,
 };
@@ -37,8 +41,10 @@ fn orchestrator_crash(_: &Values, victim: Victim) -> Option<Strike> {
 pub(super) static FALSE_HEALTH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "false-health",
-        about: "A tool's validation of the cluster passes, whatever is wrong with it.",
-        details: "Machines that have not joined count as joined and unready pods as ready, for the tools that validate the cluster as kops does; machines, users and etcd notice nothing of it. The repair is the truth.",
+        about: "The upgrade tool's cluster validation passes even though the cluster is unhealthy.",
+        details: "Affects tools that validate the cluster as kOps does: instances that have not joined count as \
+                  joined, and unready pods count as ready. Nodes, clients and etcd are not affected directly. When the \
+                  fault ends, validation reports the real state again.",
         settings: &[],
         sources: &["kops issues 4665, 5227, 8070, 9983"],
     },
@@ -46,7 +52,7 @@ pub(super) static FALSE_HEALTH: FaultEntry = FaultEntry {
     aim: Aim::Api,
     lasting: Some(Lasting {
         default: Span::secs(8),
-        source: "kops issue 9983: a node counted as valid that failed the check 10 s later",
+        source: "kops issue 9983: a node passed validation and failed it 10 s later",
     }),
     strike: false_health,
 };

@@ -77,8 +77,9 @@ impl Trigger {
     pub fn phase(text: &str, offset: Span, spec: &Spec) -> Result<Trigger, UnknownMoment> {
         let Some((unit, phase)) = text.split_once(':') else {
             return Err(UnknownMoment {
-                what: format!("`{text}` is neither a time nor a phase of the plan"),
-                help: "write a time such as \"5m\", or a unit and its phase such as \"master-2:transition\"".to_owned(),
+                what: format!("`{text}` is neither a time nor an upgrade phase"),
+                help: "use a time such as \"5m\", or a node or node group and a phase, such as \"master-2:transition\""
+                    .to_owned(),
             });
         };
         let phase = phase_named(phase)?;
@@ -117,10 +118,10 @@ impl PlanUnit {
 fn phase_named(name: &str) -> Result<StepPhase, UnknownMoment> {
     let names = PHASES.map(StepPhase::name);
     PHASES.into_iter().find(|phase| phase.name() == name).ok_or_else(|| UnknownMoment {
-        what: format!("no phase of a plan is called `{name}`"),
+        what: format!("unknown upgrade phase `{name}`"),
         help: match nearest(name, names) {
             Some(meant) => format!("did you mean `{meant}`?"),
-            None => format!("phases: {}", names.join(", ")),
+            None => format!("valid phases: {}", names.join(", ")),
         },
     })
 }
@@ -146,10 +147,10 @@ fn unit_named(name: &str, spec: &Spec) -> Result<PlanUnit, UnknownMoment> {
         let known: Vec<String> =
             ["cluster", "masters", "master-1"].map(str::to_owned).into_iter().chain(pools).collect();
         UnknownMoment {
-            what: format!("the plan has no unit `{name}`"),
+            what: format!("the scenario has no node or node group named `{name}`"),
             help: match nearest(name, known.iter().map(String::as_str)) {
                 Some(meant) => format!("did you mean `{meant}`?"),
-                None => format!("units are such as {}", known.iter().take(6).cloned().collect::<Vec<_>>().join(", ")),
+                None => format!("valid names include {}", known.iter().take(6).cloned().collect::<Vec<_>>().join(", ")),
             },
         }
     })
