@@ -20,7 +20,7 @@ pub static CATALOG: &[&BesideEntry] = &[
 
 /// No actor has this name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no actor is called `{name}`")]
+#[error("unknown actor `{name}`")]
 pub struct UnknownActor {
     /// The name that was asked for.
     pub name: String,

@@ -1,10 +1,12 @@
 //! The cluster autoscaler: more machines for pods that find no room, fewer where little is requested.
 
+mod settings;
+
+use self::settings::RECORD;
 use super::entry::BesideEntry;
 use super::packing::{Packing, pods_to_move};
-use super::setting;
 use crate::base::{Id, Name, Ratio, Span, Time};
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::Values;
 use crate::strategy::actor::{Actor, Orders, Poll, Wait};
 use crate::strategy::budgets::keeper;
 use crate::strategy::drain::{Drain, DrainSettings};
@@ -19,98 +21,6 @@ use crate::world::store::NodeReady;
 /// See [`RECORD`].
 pub(super) static CLUSTER_AUTOSCALER: BesideEntry =
     BesideEntry { entry: &RECORD, build: |values| Box::new(ClusterAutoscaler::new(values)) };
-
-static RECORD: Entry = Entry {
-    name: "cluster-autoscaler",
-    about: "kubernetes/autoscaler: grows groups for pods that find no room, removes nodes that little is requested of.",
-    details: "It minds the pools that have a `max_size`. Every scan it looks for pods without a node that would find \
-              no room on any node, nor on any machine that is on its way, and grows a group by as many machines as \
-              they need: of several that would help the one that leaves the least idle (the default expander from 1.33 \
-              on; before, one at random). A machine that has not registered after max_node_provision_time is given up, \
-              and its group left alone for a while. A node whose requests stay below the threshold, and whose pods \
-              would all find room elsewhere, is removed after unneeded_time: up to ten empty ones at once, others one \
-              at a time, tainted (here: cordoned) and drained through budgets for at most two minutes. A node with a \
-              pod whose budget allows no eviction now is left alone. It knows nothing of an upgrade: a machine \
-              launched ahead of a drain is a node that nobody needs, and one that a plan has emptied, too. Its timers \
-              begin with the run.",
-    settings: &SETTINGS,
-    sources: &[FAQ, "kubernetes/autoscaler cluster-autoscaler/config/const.go, core/scaledown, core/scaleup"],
-};
-
-const FAQ: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md";
-const SPAN: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
-
-static SETTINGS: [Setting; 13] = [
-    setting("scan_interval", SPAN, "\"10s\"", "Time between two scans (--scan-interval).", FAQ),
-    setting("scale_down", Kind::Bool, "true", "Whether it removes nodes (--scale-down-enabled).", FAQ),
-    setting(
-        "utilization_threshold",
-        Kind::Ratio,
-        "0.5",
-        "A node is a candidate while the larger of the shares of CPU and memory that its pods request is below \
-         (--scale-down-utilization-threshold).",
-        FAQ,
-    ),
-    setting("unneeded_time", SPAN, "\"10m\"", "So long it must be one (--scale-down-unneeded-time).", FAQ),
-    setting("unready_time", SPAN, "\"20m\"", "The same for a node that is not Ready (--scale-down-unready-time).", FAQ),
-    setting(
-        "delay_after_add",
-        SPAN,
-        "\"10m\"",
-        "No node is removed for so long after a group was grown by it (--scale-down-delay-after-add).",
-        FAQ,
-    ),
-    setting(
-        "delay_after_failure",
-        SPAN,
-        "\"3m\"",
-        "No node is removed for so long after a removal failed (--scale-down-delay-after-failure).",
-        FAQ,
-    ),
-    setting(
-        "max_graceful_termination",
-        SPAN,
-        "\"600s\"",
-        "Longest grace period that it leaves a pod (--max-graceful-termination-sec).",
-        FAQ,
-    ),
-    setting(
-        "max_pod_eviction_time",
-        SPAN,
-        "\"2m\"",
-        "How long it tries to evict a pod that a budget keeps before it gives the node up; --max-pod-eviction-time.",
-        "kubernetes/autoscaler cluster-autoscaler/core/scaledown/actuation/drain.go: DefaultPodEvictionTimeout",
-    ),
-    setting(
-        "max_node_provision_time",
-        SPAN,
-        "\"15m\"",
-        "A machine that is not a node by then is given up (--max-node-provision-time).",
-        FAQ,
-    ),
-    setting(
-        "skip_critical",
-        Kind::Bool,
-        "true",
-        "Whether nodes with pods of kube-system that no budget covers keep it off: those whose app is critical \
-         (--skip-nodes-with-system-pods).",
-        FAQ,
-    ),
-    setting(
-        "system_pod_timeout",
-        SPAN,
-        "\"1h\"",
-        "So long after such a pod was created it keeps it off (--blocking-system-pod-distruption-timeout).",
-        FAQ,
-    ),
-    setting(
-        "expander",
-        Kind::Choice(&["least-waste", "random"]),
-        "\"least-waste\"",
-        "Which group grows where several would help (--expander); up to 1.32 it was random.",
-        FAQ,
-    ),
-];
 
 /// Empty nodes removed at once. Source: --max-scale-down-parallelism, --max-empty-bulk-delete.
 const EMPTY_AT_ONCE: usize = 10;
@@ -235,7 +145,10 @@ impl ClusterAutoscaler {
                 };
                 self.back_off(order.pool, now);
                 let name = &seen.spec.pools[order.pool].name;
-                turn.remark(format!("a machine of {name} did not register in {}: given up", self.provision_time));
+                turn.remark(format!(
+                    "gave up on a new instance in node pool {name}: it did not register within {}",
+                    self.provision_time
+                ));
             }
         }
     }
@@ -325,7 +238,11 @@ impl ClusterAutoscaler {
         self.choices += 1;
         let (pool, slots, _) = helping.swap_remove(draw.below(helping.len() as u64) as usize);
         let name = &seen.spec.pools[pool].name;
-        turn.remark(format!("{} pods find no room: {name} grows by {}", homeless.len(), slots.len()));
+        turn.remark(format!(
+            "scaling up node pool {name} (unschedulable pods: {}, nodes to add: {})",
+            homeless.len(),
+            slots.len()
+        ));
         for slot in slots {
             turn.give(Command::Grow { pool, slot });
             self.ordered.push(Ordered { pool, slot, at: now, from: seen.machines() });
@@ -422,7 +339,7 @@ impl ClusterAutoscaler {
             };
             let tried_until = now + self.eviction_time;
             let label = &seen.instance(node).label;
-            turn.remark(format!("{label} is not needed since {since}: it is removed"));
+            turn.remark(format!("removing node {label}, unneeded since {since}"));
             self.leaving.push(Leaving {
                 node,
                 empty,
@@ -450,9 +367,10 @@ impl ClusterAutoscaler {
                 continue;
             }
             let why = match leaving.drain.step(turn) {
-                None if leaving.drain.is_refused() && now >= leaving.tried_until => {
-                    Some(format!("{label} stays: a budget refused for {}", self.eviction_time))
-                }
+                None if leaving.drain.is_refused() && now >= leaving.tried_until => Some(format!(
+                    "scale-down of node {label} failed: a PodDisruptionBudget blocked eviction for {}",
+                    self.eviction_time
+                )),
                 None => {
                     self.leaving.push(leaving);
                     continue;

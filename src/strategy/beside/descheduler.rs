@@ -19,13 +19,12 @@ pub(super) static DESCHEDULER: BesideEntry =
 
 static RECORD: Entry = Entry {
     name: "descheduler",
-    about: "kubernetes-sigs/descheduler: evicts pods that would stand better elsewhere, every few minutes.",
-    details: "Each run it looks for pods of one app that share a node beyond their fair share (RemoveDuplicates), for \
-              nodes that much is requested of while others are nearly empty (LowNodeUtilization), and for domains that \
-              break topologySpreadConstraints, and asks for the eviction of what is too much. Budgets hold, and what \
-              they refuse is left for the next run; so it spends the same budgets as a drain, and brings pods back to \
-              nodes that are drained next. Critical pods it leaves alone. Nodes that are cordoned are no place to move \
-              to.",
+    about: "Kubernetes descheduler: periodically evicts pods to rebalance them across nodes.",
+    details: "Each cycle evicts surplus pods of a workload that share a node (RemoveDuplicates), pods on overutilized \
+              nodes when other nodes are underutilized (LowNodeUtilization), and pods that violate \
+              topologySpreadConstraints. It respects PodDisruptionBudgets and leaves blocked evictions for the next \
+              cycle. It therefore competes with drains for allowed disruptions, and can move pods onto nodes that are \
+              about to be drained. It never evicts critical pods and does not count cordoned nodes as destinations.",
     settings: &SETTINGS,
     sources: &[README, "kubernetes-sigs/descheduler pkg/framework/plugins"],
 };
@@ -39,16 +38,16 @@ static SETTINGS: [Setting; 6] = [
         "interval",
         Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) },
         "\"5m\"",
-        "Time between two runs (--descheduling-interval).",
+        "Time between descheduling cycles (--descheduling-interval).",
         MANIFEST,
     ),
-    setting("remove_duplicates", Kind::Bool, "true", "Whether RemoveDuplicates is on.", README),
-    setting("low_node_utilization", Kind::Bool, "true", "Whether LowNodeUtilization is on.", README),
+    setting("remove_duplicates", Kind::Bool, "true", "Whether the RemoveDuplicates plugin is enabled.", README),
+    setting("low_node_utilization", Kind::Bool, "true", "Whether the LowNodeUtilization plugin is enabled.", README),
     setting(
         "topology_spread",
         Kind::Bool,
         "true",
-        "Whether RemovePodsViolatingTopologySpreadConstraint is on.",
+        "Whether the RemovePodsViolatingTopologySpreadConstraint plugin is enabled.",
         README,
     ),
     Setting {
@@ -57,7 +56,8 @@ static SETTINGS: [Setting; 6] = [
             "underused_below",
             PERCENT,
             "20",
-            "A node of whose CPU, memory and pods less than this is requested is underused (thresholds).",
+            "A node is underutilized if its CPU requests, memory requests and pod count are all below this percentage \
+             of its capacity (thresholds).",
             README,
         )
     },
@@ -67,7 +67,8 @@ static SETTINGS: [Setting; 6] = [
             "overused_above",
             PERCENT,
             "50",
-            "A node of which more than this is requested of any is overused (targetThresholds).",
+            "A node is overutilized if its CPU requests, memory requests or pod count exceed this percentage of its \
+             capacity (targetThresholds).",
             README,
         )
     },
@@ -276,7 +277,7 @@ impl Actor for Descheduler {
         if seen.api.is_ok() && ticks.ticks_at(seen.now) {
             let victims = self.run(seen);
             if !victims.is_empty() {
-                turn.remark(format!("asks for the eviction of {} pods", victims.len()));
+                turn.remark(format!("requesting eviction of {} pod(s)", victims.len()));
             }
             for pod in victims {
                 turn.give(Command::Evict { pod, grace: None });

@@ -12,11 +12,12 @@ pub(super) static MACHINE_HEALTH_CHECK: BesideEntry =
 
 static RECORD: Entry = Entry {
     name: "machine-health-check",
-    about: "Cluster API: a machine whose node is not Ready for 5 minutes, or never came, is deleted and made anew.",
-    details: "The machine is drained first, without limit unless node_drain_timeout says one; its MachineSet makes \
-              another. With a larger share of a group unhealthy than max_unhealthy nothing is remediated. Masters \
-              are remediated one at a time, and only while etcd's other members have a majority. A machine \
-              that boots for longer than node_startup_timeout is deleted before it can join, and so is the next.",
+    about: "Cluster API MachineHealthCheck: replaces a Machine whose node is NotReady for 5 minutes or never joins.",
+    details: "The node is drained first, with no time limit unless `node_drain_timeout` is set. The Machine is then \
+              deleted, and its MachineSet creates a replacement. Remediation stops while the unhealthy fraction of a \
+              node group exceeds `max_unhealthy`. Control-plane nodes are remediated one at a time, and only while the \
+              remaining etcd members have quorum. If booting takes longer than `node_startup_timeout`, every new \
+              Machine is deleted before it can join.",
     settings: &SETTINGS,
     sources: &[BOOK, "kubernetes-sigs/cluster-api internal/controllers/machinehealthcheck"],
 };
@@ -29,17 +30,30 @@ static SETTINGS: [Setting; 5] = [
         "unhealthy_after",
         SPAN,
         "\"300s\"",
-        "timeout of unhealthyConditions: how long Ready must be False or Unknown.",
+        "How long a node's Ready condition must be False or Unknown before remediation (timeout in \
+         unhealthyConditions).",
         BOOK,
     ),
-    setting("node_startup_timeout", SPAN, "\"10m\"", "nodeStartupTimeout: a machine is a node by then.", BOOK),
-    setting("max_unhealthy", Kind::Ratio, "1.0", "maxUnhealthy: with a larger share nothing is remediated.", BOOK),
+    setting(
+        "node_startup_timeout",
+        SPAN,
+        "\"10m\"",
+        "How long a new Machine may take to join the cluster before it is replaced (nodeStartupTimeout).",
+        BOOK,
+    ),
+    setting(
+        "max_unhealthy",
+        Kind::Ratio,
+        "1.0",
+        "Remediation stops while more than this fraction of a node group is unhealthy (maxUnhealthy).",
+        BOOK,
+    ),
     setting(
         "node_drain_timeout",
         SPAN,
         "\"0s\"",
-        "nodeDrainTimeout: how long the drain may take; 0s for no limit.",
+        "Time limit for draining an unhealthy node (nodeDrainTimeout); 0s means no limit.",
         BOOK,
     ),
-    setting("masters", Kind::Bool, "false", "Whether it looks after the masters, too.", BOOK),
+    setting("masters", Kind::Bool, "false", "Whether control-plane nodes are also remediated.", BOOK),
 ];

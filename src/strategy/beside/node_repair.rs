@@ -30,26 +30,29 @@ pub(super) static EKS_AUTO_REPAIR: BesideEntry =
 
 static GKE: Entry = Entry {
     name: "gke-auto-repair",
-    about: "GKE node auto-repair: a node not Ready for 10 minutes is drained for at most an hour and recreated.",
-    details: "It looks at Ready conditions only, and at nodes whose kubelet says nothing. The drain respects budgets; \
-              after drain_limit the machine is deleted as it is, and its group launches another. A webhook that keeps \
-              kubelets from reporting makes it recreate healthy machines, again and again.",
+    about: "GKE node auto-repair: drains (for up to an hour) and recreates a node that is NotReady for 10 minutes.",
+    details: "Only the node's Ready condition is checked, including nodes whose kubelet has stopped reporting. The \
+              drain respects PodDisruptionBudgets. After `drain_limit`, the instance is deleted even if pods remain, \
+              and its node group launches a replacement. If an admission webhook blocks kubelet status updates, \
+              auto-repair keeps recreating healthy nodes.",
     settings: &GKE_SETTINGS,
     sources: &[GKE_DOC, "Jetstack, \"How a simple admission webhook lead to a cluster outage\" (2019)"],
 };
 static AKS: Entry = Entry {
     name: "aks-auto-repair",
-    about: "AKS node auto-repair: a node not Ready for 10 minutes is rebooted, then reimaged, then replaced.",
-    details: "Nothing is drained: the pods of a node that is not Ready serve nobody. Each cure has `between` to help \
-              before the next one is tried. The last gives the node another machine; where that does not get Ready \
-              either all is tried again, three times in all, and then left to engineers.",
+    about: "AKS node auto-repair: reboots, then reimages, then replaces a node that is NotReady for 10 minutes.",
+    details: "The node is not drained, because pods on a NotReady node receive no traffic. After each repair action, \
+              AKS waits for the time set in `between` before it tries the next. The last action replaces the instance. \
+              If the new instance does not become Ready either, the sequence is repeated, up to three times in total, \
+              and the node is then left for manual repair.",
     settings: &AKS_SETTINGS,
     sources: &[AKS_DOC],
 };
 static EKS: Entry = Entry {
     name: "eks-auto-repair",
-    about: "EKS node auto-repair: a node not Ready for 30 minutes is drained for at most 15 and replaced.",
-    details: "It does nothing while more than max_unhealthy of a group of more than five nodes are unhealthy.",
+    about: "EKS node auto-repair: drains (for up to 15 minutes) and replaces a node that is NotReady for 30 minutes.",
+    details: "In a node group with more than five nodes, repairs stop while the unhealthy fraction exceeds \
+              `max_unhealthy`.",
     settings: &EKS_SETTINGS,
     sources: &[EKS_DOC],
 };
@@ -58,11 +61,11 @@ const GKE_DOC: &str = "GKE, Auto-repair nodes";
 const AKS_DOC: &str = "AKS, Automatically repair Azure Kubernetes Service (AKS) nodes";
 const EKS_DOC: &str = "EKS user guide, Detect node health issues and enable automatic node repair";
 const SPAN: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
-const UNHEALTHY: &str = "How long a node must not be Ready, or say nothing.";
-const DRAIN: &str = "How long its pods may take to go; then the machine is deleted as it is.";
-const MOST: &str = "With a larger share of a group unhealthy nothing is repaired.";
-const AT_ONCE: &str = "Machines under repair at a time.";
-const BETWEEN: &str = "How long a cure has to help before the next one is tried.";
+const UNHEALTHY: &str = "How long a node must be NotReady or stop reporting its status before it is repaired.";
+const DRAIN: &str = "Time limit for draining the node; after it, the instance is deleted even if pods remain.";
+const MOST: &str = "Repairs stop while more than this fraction of a node group is unhealthy.";
+const AT_ONCE: &str = "Maximum number of nodes repaired at the same time.";
+const BETWEEN: &str = "How long to wait for a repair action to take effect before trying the next one.";
 const COUNT: Kind = Kind::Count { min: 1, max: 100_000 };
 /// How often AKS goes through its cures for a node that stays unhealthy. Source: AKS documentation, node-auto-repair.
 const AKS_ROUNDS: usize = 3;
@@ -74,25 +77,31 @@ const SMALL_GROUP: usize = 5;
 static GKE_SETTINGS: [Setting; 5] = [
     setting("unhealthy_after", SPAN, "\"10m\"", UNHEALTHY, GKE_DOC),
     setting("drain_limit", SPAN, "\"1h\"", DRAIN, GKE_DOC),
-    setting("between", SPAN, "\"15m\"", BETWEEN, "rollproof's estimate: the launch of a machine, and its boot"),
-    setting("max_unhealthy", Kind::Ratio, "1.0", MOST, "GKE, Auto-repair nodes: no such limit is named"),
+    setting("between", SPAN, "\"15m\"", BETWEEN, "rollproof estimate: time to launch and boot an instance"),
+    setting("max_unhealthy", Kind::Ratio, "1.0", MOST, "GKE, Auto-repair nodes: no limit is documented"),
     Setting {
-        unit: "machines",
-        ..setting("at_once", COUNT, "1", AT_ONCE, "rollproof's estimate: \"GKE might repair the nodes in parallel\"")
+        unit: "nodes",
+        ..setting(
+            "at_once",
+            COUNT,
+            "1",
+            AT_ONCE,
+            "rollproof estimate: the documentation says only that \"GKE might repair the nodes in parallel\"",
+        )
     },
 ];
 static AKS_SETTINGS: [Setting; 4] = [
     setting("unhealthy_after", SPAN, "\"10m\"", UNHEALTHY, AKS_DOC),
-    setting("between", SPAN, "\"10m\"", BETWEEN, "rollproof's estimate: as long as a node must be unhealthy"),
-    setting("max_unhealthy", Kind::Ratio, "1.0", MOST, "AKS: no such limit is named"),
-    Setting { unit: "machines", ..setting("at_once", COUNT, "100", AT_ONCE, "AKS: no such limit is named") },
+    setting("between", SPAN, "\"10m\"", BETWEEN, "rollproof estimate: equal to the default of `unhealthy_after`"),
+    setting("max_unhealthy", Kind::Ratio, "1.0", MOST, "AKS: no limit is documented"),
+    Setting { unit: "nodes", ..setting("at_once", COUNT, "100", AT_ONCE, "AKS: no limit is documented") },
 ];
 static EKS_SETTINGS: [Setting; 5] = [
     setting("unhealthy_after", SPAN, "\"30m\"", UNHEALTHY, EKS_DOC),
     setting("drain_limit", SPAN, "\"15m\"", DRAIN, "EKS user guide, managed node groups drain for 15 minutes"),
-    setting("between", SPAN, "\"15m\"", BETWEEN, "rollproof's estimate: the launch of a machine, and its boot"),
+    setting("between", SPAN, "\"15m\"", BETWEEN, "rollproof estimate: time to launch and boot an instance"),
     setting("max_unhealthy", Kind::Ratio, "0.2", MOST, EKS_DOC),
-    Setting { unit: "machines", ..setting("at_once", COUNT, "1", AT_ONCE, "rollproof's estimate: one after another") },
+    Setting { unit: "nodes", ..setting("at_once", COUNT, "1", AT_ONCE, "rollproof estimate: one node at a time") },
 ];
 
 /// What is done to a node.
@@ -257,7 +266,7 @@ impl NodeRepair {
             if known || given_up || !due || self.patients.len() >= self.at_once || self.is_short_circuited(node, seen) {
                 continue;
             }
-            turn.remark(format!("{} is unhealthy: it is repaired", seen.instance(node).label));
+            turn.remark(format!("repairing unhealthy node {}", seen.instance(node).label));
             self.patients.push(Patient { node, next: 0, drain: None, since: now });
         }
     }

@@ -16,11 +16,12 @@ pub(super) static OUT_OF_SERVICE: BesideEntry =
 
 static RECORD: Entry = Entry {
     name: "out-of-service",
-    about: "Somebody taints a node that is down as out of service: its pods and volumes need not wait for it.",
-    details: "From Kubernetes 1.26 on the pods of such a node are removed by force, and its volumes are detached at once, so \
-              that StatefulSets start elsewhere. Before, and without the taint, their pods stay until the node is back or \
-              its object is gone. An operator does it by hand, or a controller such as Self Node Remediation. The taint \
-              goes when the node is Ready again.",
+    about: "Applies the out-of-service taint to a node that is down, so its pods and volumes can move elsewhere.",
+    details: "From Kubernetes 1.26, pods on a node with this taint are force-deleted and its volumes are detached \
+              immediately, so StatefulSet pods can start on other nodes. In earlier versions, or without the taint, \
+              those pods remain until the node recovers or its Node object is deleted. In a real cluster, an operator \
+              or a controller such as Self Node Remediation applies the taint. The taint is removed when the node is \
+              Ready again.",
     settings: &SETTINGS,
     sources: &[DOC, "KEP-2268"],
 };
@@ -34,7 +35,7 @@ static SETTINGS: [Setting; 1] = [setting(
     "unhealthy_after",
     SPAN,
     "\"300s\"",
-    "How long a node must not be Ready.",
+    "How long a node must be NotReady before it gets the out-of-service taint.",
     "Node Healthcheck Operator, unhealthyConditions: 300 s in its examples",
 )];
 
@@ -65,7 +66,7 @@ impl Actor for OutOfService {
                 let Some(object) = seen.node(node) else { continue };
                 match self.due(object) {
                     Some(due) if due <= seen.now => {
-                        turn.remark(format!("{} is down: it is out of service", machine.label));
+                        turn.remark(format!("node {} is down; applying the out-of-service taint", machine.label));
                         turn.give(Command::TaintOutOfService(node));
                     }
                     Some(due) => next = next.min(due),

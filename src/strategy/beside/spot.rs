@@ -22,14 +22,15 @@ pub(super) static GCE_SPOT: BesideEntry =
 pub(super) static AZURE_SPOT: BesideEntry =
     BesideEntry { entry: &AZURE, build: |values| Box::new(Interruptions::new(values)) };
 
-const DETAILS: &str = "Any worker that an upgrade concerns may be taken, one at a time, the first after `first`, another \
-                       `every` so often. Whoever handles the notice cordons the node and evicts its pods through their \
-                       budgets; at the end of the notice the machine is terminated, whatever still runs on it, and its \
-                       group launches another.";
+const DETAILS: &str = "Interrupts one random worker node at a time from the node pools being upgraded. The first \
+                       interruption notice comes at the time set in `first`, and later ones at the interval set in \
+                       `every`. If `handled` is true, a termination handler cordons and drains the node, respecting \
+                       PodDisruptionBudgets. When the notice period ends, the instance is terminated even if pods \
+                       remain, and its node group launches a replacement.";
 
 static EC2: Entry = Entry {
     name: "ec2-spot",
-    about: "EC2 takes spot machines back: two minutes' notice, in which the node is drained.",
+    about: "EC2 Spot interruptions: the node is drained during a two-minute notice, then terminated.",
     details: DETAILS,
     settings: &EC2_SETTINGS,
     sources: &[
@@ -39,14 +40,14 @@ static EC2: Entry = Entry {
 };
 static GCE: Entry = Entry {
     name: "gce-spot",
-    about: "Compute Engine takes spot machines back: 30 s, of which pods have 15.",
+    about: "Compute Engine Spot VM preemption: 30 s notice, of which pods get 15 s to shut down.",
     details: DETAILS,
     settings: &GCE_SETTINGS,
-    sources: &["GKE documentation, Spot VMs: graceful node shutdown, 15 s for pods that are not critical"],
+    sources: &["GKE documentation, Spot VMs: graceful node shutdown, 15 s for non-critical pods"],
 };
 static AZURE: Entry = Entry {
     name: "azure-spot",
-    about: "Azure takes spot machines back: 30 s' notice, which AKS does not handle by itself.",
+    about: "Azure Spot VM eviction: 30 s notice, during which AKS does not drain the node by itself.",
     details: DETAILS,
     settings: &AZURE_SETTINGS,
     sources: &["Azure documentation, Scheduled Events: Preempt, 30 s", "Azure/AKS issue 3528"],
@@ -55,18 +56,31 @@ static AZURE: Entry = Entry {
 static EC2_SETTINGS: [Setting; 4] =
     settings(("\"2m\"", "Amazon EC2 user guide, Spot Instance interruption notices"), "true");
 static GCE_SETTINGS: [Setting; 4] =
-    settings(("\"15s\"", "GKE documentation, Spot VMs: 30 s less 15 for critical pods"), "true");
+    settings(("\"15s\"", "GKE documentation, Spot VMs: 30 s, minus 15 s reserved for critical pods"), "true");
 static AZURE_SETTINGS: [Setting; 4] = settings(("\"30s\"", "Azure documentation, Scheduled Events: Preempt"), "false");
 
 const fn settings(notice: (&'static str, &'static str), handled: &'static str) -> [Setting; 4] {
     const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     const OFTEN: Kind = Kind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
-    const WHEN: &str = "rollproof: nobody says when; soon enough to fall into an upgrade";
+    const WHEN: &str =
+        "rollproof estimate: interruptions are unpredictable; chosen so that they occur during an upgrade";
     [
-        setting("first", SPAN, "\"5m\"", "When the first machine gets its notice.", WHEN),
-        setting("every", OFTEN, "\"30m\"", "Time from one notice to the next.", WHEN),
-        setting("notice", SPAN, notice.0, "From the notice until the machine is terminated.", notice.1),
-        setting("handled", Kind::Bool, handled, "Whether somebody drains the node meanwhile.", notice.1),
+        setting("first", SPAN, "\"5m\"", "Time from the start of the run to the first spot interruption notice.", WHEN),
+        setting("every", OFTEN, "\"30m\"", "Time between spot interruption notices.", WHEN),
+        setting(
+            "notice",
+            SPAN,
+            notice.0,
+            "Time from the interruption notice until the instance is terminated.",
+            notice.1,
+        ),
+        setting(
+            "handled",
+            Kind::Bool,
+            handled,
+            "Whether a termination handler drains the node during the notice period.",
+            notice.1,
+        ),
     ]
 }
 
@@ -116,7 +130,11 @@ impl Interruptions {
         }
         let mut draw = seen.draw(Purpose::Operator, Name::new("spot"), self.count);
         let node = workers[draw.below(workers.len() as u64) as usize];
-        turn.remark(format!("{} is taken back in {}", seen.instance(node).label, self.notice));
+        turn.remark(format!(
+            "spot interruption notice: node {} will be terminated in {}",
+            seen.instance(node).label,
+            self.notice
+        ));
         let settings = DrainSettings { timeout: Some(self.notice), ..DrainSettings::new() };
         let drain = self.handled.then(|| Drain::cordon_first(node, settings));
         self.taken.push(Taken { node, until: now + self.notice, drain });

@@ -32,18 +32,19 @@ pub static BY_HAND: StrategyEntry = StrategyEntry {
 
 static ENTRY: Entry = Entry {
     name: "by-hand",
-    about: "A script that restarts, or upgrades in place, every component where it is.",
-    details: "Masters in turn: controller manager, scheduler, API server and etcd are stopped, stay down, are started; \
-              a pause. Then workers in turn: drained, kube-proxy, kubelet and container runtime stopped, down for a \
-              time, started; once the node is Ready it is uncordoned; a pause. Containers run on without a kubelet, \
-              kernel rules without a kube-proxy. Where the version after is another, it is installed while they are \
-              down. Each step is a command, and the next \
-              begins when it has ended. Nothing is validated in between; the first command that fails ends the script.",
+    about: "A manual script that restarts or upgrades every component in place, one node at a time.",
+    details: "On each control-plane node, the script stops kube-controller-manager, kube-scheduler, kube-apiserver and \
+              etcd, waits, starts them again and pauses. It then drains each worker, stops kube-proxy, the kubelet and \
+              the container runtime, waits, and starts them again. When the node is Ready, it uncordons it and pauses. \
+              Containers keep running without the kubelet, and kernel rules stay in place without kube-proxy. If the \
+              target version differs from the current one, it is installed while the processes are stopped. Each \
+              command starts when the previous one ends. The script does not validate the cluster between steps, and \
+              exits at the first command that fails.",
     settings: &SETTINGS,
-    sources: &["Kubernetes documentation, \"Upgrading kubeadm clusters\": the same steps, by other tools"],
+    sources: &["Kubernetes documentation, \"Upgrading kubeadm clusters\": the same steps with different tools"],
 };
 
-const OURS: &str = "rollproof: the time a package takes to install";
+const OURS: &str = "rollproof estimate: time to install a package";
 const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 const fn span(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
@@ -57,7 +58,8 @@ static SETTINGS: [Setting; 17] = [
     RETRY_TIME,
     Setting {
         key: "half",
-        about: "Which machines: masters and then workers, or one half only.",
+        about: "Which nodes to process: `both` (control plane, then workers), `masters` (control plane only) or \
+                `workers`.",
         kind: Kind::Choice(&["both", "masters", "workers"]),
         default: "\"both\"",
         unit: "",
@@ -65,37 +67,44 @@ static SETTINGS: [Setting; 17] = [
     },
     Setting {
         key: "signal",
-        about: "How a master's processes are stopped: with leave (SIGTERM) or at once (SIGKILL).",
+        about: "Signal that stops the control-plane processes: `term` (SIGTERM, graceful) or `kill` (SIGKILL, \
+                immediate).",
         kind: Kind::Choice(&["term", "kill"]),
         default: "\"term\"",
         unit: "",
         source: "systemd.kill(5), KillSignal",
     },
-    span("master_down", "\"10s\"", "From the stop of a master's first process until they are started.", OURS),
+    span(
+        "master_down",
+        "\"10s\"",
+        "Time from stopping the first process on a control-plane node until its processes are started again.",
+        OURS,
+    ),
     span(
         "master_exit",
         "\"0s\"",
-        "How long they may take to exit; then they are killed. 0s: nobody waits, and what still holds its port when it is \
-         started anew stays as it is.",
+        "How long control-plane processes may take to exit before they are killed. With 0s the script does not wait, \
+         and a process that still holds its port at the restart is left as it is.",
         "systemd.service(5), TimeoutStopSec",
     ),
     Setting {
         key: "etcd_last",
-        about: "Whether a master's etcd is stopped only when the other three have exited, or were killed after `master_exit`.",
+        about: "Whether etcd is stopped only after the node's other three control-plane processes have exited or been \
+                killed (see `master_exit`).",
         kind: Kind::Bool,
         default: "false",
         unit: "",
-        source: "systemd.unit(5), After: what is started after another is stopped before it",
+        source: "systemd.unit(5), After: units are stopped in the reverse of their start order",
     },
     span(
         "master_pause",
         "\"12s\"",
-        "From their start until the next master's turn.",
-        "rollproof: an API server's start",
+        "Pause after starting a control-plane node's processes, before moving to the next node.",
+        "rollproof estimate: the startup time of an API server",
     ),
     Setting {
         key: "drain",
-        about: "Whether a worker is cordoned and drained before, and uncordoned after.",
+        about: "Whether each worker is cordoned and drained before its restart, and uncordoned afterwards.",
         kind: Kind::Bool,
         default: "true",
         unit: "",
@@ -104,19 +113,29 @@ static SETTINGS: [Setting; 17] = [
     span(
         "drain_timeout",
         "\"0s\"",
-        "Deadline of a drain; 0s, as in kubectl, for none.",
+        "Time limit for draining a node (kubectl drain --timeout); 0s means no limit.",
         "kubectl pkg/cmd/drain/drain.go",
     ),
     FORCE,
     DELETE_EMPTYDIR_DATA,
-    span("worker_down", "\"5s\"", "From the stop of a worker's processes until the first is started.", OURS),
+    span(
+        "worker_down",
+        "\"5s\"",
+        "Time from stopping a worker's processes until the first one is started again.",
+        OURS,
+    ),
     span(
         "service_start",
         "\"1s\"",
-        "What the script allows a worker's container runtime, then its kubelet, then its kube-proxy to come up.",
-        "containerd containerd.service: Type=notify, told once all plugins are loaded",
+        "Wait after starting each service on a worker: the container runtime, the kubelet and kube-proxy.",
+        "containerd containerd.service: Type=notify, signaled once all plugins are loaded",
     ),
-    span("worker_pause", "\"2s\"", "From a worker's uncordon until the next worker's turn.", "rollproof: a look at it"),
+    span(
+        "worker_pause",
+        "\"2s\"",
+        "Pause after uncordoning a worker, before moving to the next one.",
+        "rollproof estimate: time for a quick check of the node",
+    ),
 ];
 
 /// The settings, as both halves read them.

@@ -149,7 +149,7 @@ impl WorkerTurn {
             }
             Stage::Uncordoning(order) => match turn.answer(*order)? {
                 Ok(()) => Stage::Settle,
-                Err(error) => return Some(Err(format!("unable to uncordon node {}: {error:?}", self.label))),
+                Err(error) => return Some(Err(format!("unable to uncordon node {}: {}", self.label, error.name()))),
             },
             Stage::Settle => {
                 self.enter(Some(StepPhase::Soak), turn);

@@ -36,18 +36,18 @@ pub enum Finding {
 /// `window`.
 pub const WINDOW: Setting = Setting {
     key: "window",
-    about: "What the metric's query looks back over.",
+    about: "Time range that each metric query covers.",
     kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
     default: "\"1m\"",
     unit: "",
-    source: "flagger docs/gitbook/usage/metrics.md: interval 1m; argo-rollouts docs/features/analysis.md: [5m] of an \
-             example, too long for most of its steps",
+    source: "flagger docs/gitbook/usage/metrics.md: interval 1m; the example in argo-rollouts \
+             docs/features/analysis.md uses [5m], which is longer than most of its steps",
 };
 
 /// `max_errors`; tools differ in its default.
 pub const MAX_ERRORS: Setting = Setting {
     key: "max_errors",
-    about: "Most errors that a measurement may show, as a share of the new version's requests.",
+    about: "Highest error rate that passes a measurement, as a fraction of the requests to the new version.",
     kind: Kind::Ratio,
     default: "0.05",
     unit: "",
@@ -57,11 +57,11 @@ pub const MAX_ERRORS: Setting = Setting {
 /// `max_p99`.
 pub const MAX_P99: Setting = Setting {
     key: "max_p99",
-    about: "Longest 99th percentile of the new version's latency; 0s: not looked at.",
+    about: "Highest p99 latency of the new version that passes a measurement; 0s disables the latency check.",
     kind: Kind::Duration { min: Span::ZERO, max: LONGEST },
     default: "\"0s\"",
     unit: "",
-    source: "argo-rollouts: no metric but those asked for",
+    source: "argo-rollouts: only explicitly configured metrics are checked",
 };
 
 impl Bounds {
@@ -111,7 +111,7 @@ pub struct Series {
 pub fn series_check(values: &Values) -> Result<(), String> {
     let interval = values.span("interval");
     if !interval.is_zero() && interval < SHORTEST_INTERVAL {
-        return Err("`interval` is 0s, for a single measurement, or at least 1s".to_owned());
+        return Err("`interval` must be at least 1s, or 0s for a single measurement".to_owned());
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 //! Source: argo-rollouts `rollout/bluegreen.go`, docs/features/bluegreen.md.
 
 use super::analysis::{MAX_ERRORS, MAX_P99, Running, Series, Verdict, WINDOW, series_check};
-use super::argo_canary::{
+use super::argo_settings::{
     ABORT_SCALE_DOWN_DELAY, COUNT, ERROR_LIMIT, FAILURE_LIMIT, INTERVAL, PROGRESS_DEADLINE, PROGRESS_DEADLINE_ABORT,
     SCALE_DOWN_DELAY, series,
 };
@@ -33,13 +33,14 @@ const BLUE_GREEN: &str = "argo-rollouts docs/features/bluegreen.md";
 
 static ENTRY: Entry = Entry {
     name: "argo-blue-green",
-    about: "Argo Rollouts' blue-green: preview at full scale, switch of the active Service, old set kept 30 s.",
-    details: "The new ReplicaSet comes up at full scale behind the preview Service. Once it is available the Service's \
-              selector is switched, at once (autoPromotionEnabled), some time later (autoPromotionSeconds), or when \
-              a person promotes it. New connections follow as the endpoints reach each proxy; open ones stay with \
-              their pods. A failed post-promotion analysis switches back. The set that lost goes after its delay. The \
-              preview gets no users' requests, so a pre-promotion analysis of their metrics has no data to judge by \
-              and is not modelled.",
+    about: "Argo Rollouts blue-green: runs a full-scale preview, switches the active Service, keeps the old pods for \
+            30 s.",
+    details: "The new ReplicaSet starts at full scale behind the preview Service. Once it is available, the active \
+              Service's selector is switched immediately (autoPromotionEnabled), after a delay (autoPromotionSeconds), \
+              or on manual promotion. New connections go to the new pods as each proxy receives the endpoint update; \
+              open connections stay on the old pods. A failed post-promotion analysis switches the selector back. The \
+              inactive ReplicaSet is scaled down after its delay. Pre-promotion analysis is not simulated, because the \
+              preview receives no client traffic to measure.",
     settings: &SETTINGS,
     sources: &[BLUE_GREEN, "argo-rollouts rollout/bluegreen.go"],
 };
@@ -47,7 +48,8 @@ static ENTRY: Entry = Entry {
 /// `auto_promotion`.
 pub(super) const AUTO_PROMOTION: Setting = Setting {
     key: "auto_promotion",
-    about: "autoPromotionEnabled: false waits for a person for ever.",
+    about: "Whether the new version is promoted automatically (autoPromotionEnabled). If false, the rollout waits \
+            indefinitely for manual promotion.",
     kind: Kind::Bool,
     default: "true",
     unit: "",
@@ -56,7 +58,7 @@ pub(super) const AUTO_PROMOTION: Setting = Setting {
 /// `auto_promotion_after`.
 pub(super) const AUTO_PROMOTION_AFTER: Setting = Setting {
     key: "auto_promotion_after",
-    about: "autoPromotionSeconds: how long the new version stands available before the switch.",
+    about: "How long the new version must be available before traffic is switched to it (autoPromotionSeconds).",
     kind: Kind::Duration { min: Span::ZERO, max: LONGEST },
     default: "\"0s\"",
     unit: "",
@@ -65,7 +67,8 @@ pub(super) const AUTO_PROMOTION_AFTER: Setting = Setting {
 /// `post_analysis`.
 pub(super) const POST_ANALYSIS: Setting = Setting {
     key: "post_analysis",
-    about: "postPromotionAnalysis: whether the new version is analysed after the switch; a failure switches back.",
+    about: "Whether to analyze the new version after the switch, and switch back if the analysis fails \
+            (postPromotionAnalysis).",
     kind: Kind::Bool,
     default: "false",
     unit: "",
@@ -229,9 +232,9 @@ impl BlueGreen {
         if turn.now() < due {
             turn.until(due);
         } else if self.is.deadline_aborts {
-            return self.abort("it made no progress within its deadline", turn);
+            return self.abort("no progress within the progress deadline", turn);
         } else if !std::mem::replace(&mut self.late, true) {
-            turn.remark(format!("the rollout of {} is Degraded: no progress within its deadline", self.asked.name));
+            turn.remark(format!("the rollout of {} is Degraded: progress deadline exceeded", self.asked.name));
             turn.orders.rollouts.push((self.asked.app, RolloutStage::Late, 0));
         }
         false
@@ -240,7 +243,7 @@ impl BlueGreen {
     fn stands(&mut self, since: Time, turn: &mut Turn<'_, '_>) -> bool {
         if !self.is.auto {
             let app = &self.asked.name;
-            turn.blocked(NotYet::Gate(format!("the rollout of {app} waits until somebody promotes it")));
+            turn.blocked(NotYet::Gate(format!("the rollout of {app} is waiting for manual promotion")));
             return false;
         }
         if turn.now() < since + self.is.after {
@@ -287,7 +290,7 @@ impl BlueGreen {
     }
 
     fn abort(&mut self, why: &str, turn: &mut Turn<'_, '_>) -> bool {
-        turn.remark(format!("the rollout of {} is aborted: {why}", self.asked.name));
+        turn.remark(format!("the rollout of {} was aborted: {why}", self.asked.name));
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Aborted, 0));
         self.stage = Stage::Aborted(turn.now());
         true

@@ -1,13 +1,13 @@
 //! Argo Rollouts' canary: steps of weight, pause, analysis and scale, with a traffic router or by counts of pods.
 
-use super::analysis::{Bounds, MAX_ERRORS, MAX_P99, Running, Series, Verdict, WINDOW, series_check};
+use super::analysis::{Running, Series, Verdict, series_check};
+use super::argo_settings::{ENTRY, series};
 use super::counts::{Count, count, split, toward};
 use super::hand::Hand;
 use super::steps::{Step, steps};
 use super::{Asked, DeliveryEntry};
 use crate::base::{IntOrPercent, Name, Span, Time};
-use crate::config::quantity::LONGEST;
-use crate::config::{Entry, Kind, Setting, Values};
+use crate::config::Values;
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
 use crate::strategy::turn::{OrderNumbers, Turn};
 use crate::world::ids::SetId;
@@ -27,159 +27,12 @@ pub static ARGO_CANARY: DeliveryEntry = DeliveryEntry {
 fn check(values: &Values) -> Result<(), String> {
     steps(values.text("steps"))?;
     if values.flag("background") && values.span("interval").is_zero() {
-        return Err("`background` needs an `interval`: without one it would be a single measurement".to_owned());
+        return Err(
+            "`background` requires a non-zero `interval`; otherwise the analysis would take only one measurement"
+                .to_owned(),
+        );
     }
     series_check(values)
-}
-
-const SPEC: &str = "argo-rollouts docs/features/specification.md";
-/// The specification says 1 of both; the code is right.
-const DEFAULTS: &str = "argo-rollouts utils/defaults/defaults.go: DefaultMaxSurge, DefaultMaxUnavailable";
-pub(super) const ANALYSIS: &str = "argo-rollouts docs/features/analysis.md";
-
-static ENTRY: Entry = Entry {
-    name: "argo-canary",
-    about: "Argo Rollouts' canary: weights, pauses and analyses in steps; a failed analysis aborts it.",
-    details: "The new ReplicaSet takes a share of the requests that grows step by step. Without a traffic router the \
-              share is one of pods, as near to the weight as they come, one pod more where maxSurge lets it and that \
-              is nearer; the stable set keeps one until the weight is 100. With one the stable set stays at full scale \
-              and the router splits new connections. A failed analysis aborts: all weight to the stable set at once, \
-              the canary scaled down 30 s later (with a router) or by the surge rules (without). The rollout is then \
-              Degraded until a person retries. A deadline without progress only says so unless told to abort. Not \
-              modelled: experiments, header routes, mirrors, inconclusive metrics.",
-    settings: &SETTINGS,
-    sources: &[
-        "argo-rollouts docs/features/canary.md, analysis.md, scaledown-aborted-rs.md",
-        "argo-rollouts utils/replicaset/canary.go",
-    ],
-};
-
-const fn span(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
-    Setting { key, about, kind: Kind::Duration { min: Span::ZERO, max: LONGEST }, default, unit: "", source }
-}
-const fn flag(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
-    Setting { key, about, kind: Kind::Bool, default, unit: "", source }
-}
-
-/// `interval` of a series.
-pub(super) const INTERVAL: Setting =
-    span("interval", "\"0s\"", "Time between two measurements; 0s: a single one.", ANALYSIS);
-/// `count` of a series.
-pub(super) const COUNT: Setting = Setting {
-    key: "count",
-    about: "Measurements of one analysis, where there is an interval.",
-    kind: Kind::Count { min: 1, max: 100_000 },
-    default: "5",
-    unit: "measurements",
-    source: "argo-rollouts docs/features/analysis.md: count 5 of its examples; the field has no default",
-};
-/// `failure_limit` of a series.
-pub(super) const FAILURE_LIMIT: Setting = Setting {
-    key: "failure_limit",
-    about: "failureLimit: more failed measurements than this fail the analysis.",
-    kind: Kind::Count { min: 0, max: 100_000 },
-    default: "0",
-    unit: "measurements",
-    source: ANALYSIS,
-};
-/// `error_limit` of a series.
-pub(super) const ERROR_LIMIT: Setting = Setting {
-    key: "error_limit",
-    about: "consecutiveErrorLimit: more measurements in a row without data than this fail the analysis.",
-    kind: Kind::Count { min: 0, max: 100_000 },
-    default: "4",
-    unit: "measurements",
-    source: ANALYSIS,
-};
-/// `scale_down_delay`.
-pub(super) const SCALE_DOWN_DELAY: Setting = span(
-    "scale_down_delay",
-    "\"30s\"",
-    "scaleDownDelaySeconds: how long the old ReplicaSet stays after the traffic has left it.",
-    SPEC,
-);
-/// `abort_scale_down_delay`.
-pub(super) const ABORT_SCALE_DOWN_DELAY: Setting = span(
-    "abort_scale_down_delay",
-    "\"30s\"",
-    "abortScaleDownDelaySeconds: how long the new ReplicaSet stays after an abort; 0s: for ever.",
-    SPEC,
-);
-/// `progress_deadline`.
-pub(super) const PROGRESS_DEADLINE: Setting = span(
-    "progress_deadline",
-    "\"10m\"",
-    "progressDeadlineSeconds: without progress for this long it is Degraded.",
-    SPEC,
-);
-/// `progress_deadline_abort`.
-pub(super) const PROGRESS_DEADLINE_ABORT: Setting =
-    flag("progress_deadline_abort", "false", "progressDeadlineAbort: it aborts then.", SPEC);
-
-static SETTINGS: [Setting; 18] = [
-    Setting {
-        key: "steps",
-        about: "The steps: `weight N` (percent), `pause 1m`, `pause` (until somebody promotes), `analysis`, `scale N`.",
-        kind: Kind::Text,
-        default: "\"weight 20, analysis, weight 40, pause 10s, weight 60, pause 10s, weight 80, pause 10s\"",
-        unit: "",
-        source: "argo-rollouts docs/getting-started.md, with an analysis in place of its first pause",
-    },
-    Setting {
-        key: "router",
-        about: "Who splits the traffic: nobody (weights are counts of pods), or a router in front of all clients.",
-        kind: Kind::Choice(&["none", "mesh"]),
-        default: "\"none\"",
-        unit: "",
-        source: "argo-rollouts docs/features/traffic-management/index.md",
-    },
-    Setting {
-        key: "max_surge",
-        about: "maxSurge, rounded up; without a router only.",
-        kind: Kind::IntOrPercent,
-        default: "\"25%\"",
-        unit: "",
-        source: DEFAULTS,
-    },
-    Setting {
-        key: "max_unavailable",
-        about: "maxUnavailable, rounded down; without a router only.",
-        kind: Kind::IntOrPercent,
-        default: "\"25%\"",
-        unit: "",
-        source: DEFAULTS,
-    },
-    flag(
-        "dynamic_stable_scale",
-        "false",
-        "dynamicStableScale: with a router, the stable set shrinks as its weight does; after an abort the weight \
-         comes back as its pods do.",
-        SPEC,
-    ),
-    flag("background", "false", "Whether the analysis also runs beside all steps, from the first weight on.", ANALYSIS),
-    INTERVAL,
-    COUNT,
-    FAILURE_LIMIT,
-    ERROR_LIMIT,
-    WINDOW,
-    MAX_ERRORS,
-    MAX_P99,
-    SCALE_DOWN_DELAY,
-    ABORT_SCALE_DOWN_DELAY,
-    PROGRESS_DEADLINE,
-    PROGRESS_DEADLINE_ABORT,
-    span("min_ready", "\"0s\"", "minReadySeconds.", SPEC),
-];
-
-/// The series of the settings above.
-pub(super) fn series(values: &Values) -> Series {
-    Series {
-        bounds: Bounds::of(values),
-        count: values.count("count") as u32,
-        interval: values.span("interval"),
-        failure_limit: values.count("failure_limit") as u32,
-        error_limit: values.count("error_limit") as u32,
-    }
 }
 
 /// What is set.
@@ -407,7 +260,7 @@ impl Canary {
             Step::Weight(_) | Step::Scale(_) => {}
             Step::Pause(None) => {
                 let app = &self.asked.name;
-                turn.blocked(NotYet::Gate(format!("the rollout of {app} is paused until somebody promotes it")));
+                turn.blocked(NotYet::Gate(format!("the rollout of {app} is paused, waiting for manual promotion")));
                 return Next::Wait;
             }
             Step::Pause(Some(span)) if turn.now() < since + span => {
@@ -466,9 +319,9 @@ impl Canary {
         if turn.now() < due {
             turn.until(due);
         } else if self.is.deadline_aborts {
-            return self.abort("it made no progress within its deadline", turn);
+            return self.abort("no progress within the progress deadline", turn);
         } else if !std::mem::replace(&mut self.late, true) {
-            turn.remark(format!("the rollout of {} is Degraded: no progress within its deadline", self.asked.name));
+            turn.remark(format!("the rollout of {} is Degraded: progress deadline exceeded", self.asked.name));
             turn.orders.rollouts.push((self.asked.app, RolloutStage::Late, self.weight.1));
         }
         Next::Wait
@@ -495,7 +348,7 @@ impl Canary {
     }
 
     fn abort(&mut self, why: &str, turn: &mut Turn<'_, '_>) -> Next {
-        turn.remark(format!("the rollout of {} is aborted: {why}", self.asked.name));
+        turn.remark(format!("the rollout of {} was aborted: {why}", self.asked.name));
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Aborted, 0));
         self.scale = None;
         if self.comes_back_by_pods() {

@@ -22,7 +22,7 @@ use crate::world::store::Delivery;
 pub static FLAGGER: DeliveryEntry = DeliveryEntry {
     entry: &ENTRY,
     check: |values| match values.span("interval") < Span::secs(10) {
-        true => Err("`interval` is at least 10s (flagger pkg/apis/flagger/v1beta1: AnalysisInterval)".to_owned()),
+        true => Err("`interval` must be at least 10s (flagger pkg/apis/flagger/v1beta1: AnalysisInterval)".to_owned()),
         false => Ok(()),
     },
     build: |asked, values| Box::new(Flagger::new(asked, values)),
@@ -34,14 +34,16 @@ const METRICS: &str = "flagger docs/gitbook/usage/metrics.md";
 
 static ENTRY: Entry = Entry {
     name: "flagger",
-    about: "Flagger's canary: at every interval a check, then one step of weight; failed checks roll back.",
-    details: "The canary is a Deployment of its own at full scale beside the primary, and a router splits new \
-              connections. At each tick: pods not Ready are waited for until the progress deadline; a metric out of \
-              bounds, or without data, is a failed check; at `threshold` failed checks the next tick sends all weight \
-              to the primary and scales the canary to 0. Otherwise the weight grows by `step_weight` up to \
-              `max_weight`; then the primary takes the new template by a rolling update, gets all weight back and the \
-              canary goes. Fastest promotion: interval x max_weight / step_weight; roll back: interval x threshold. \
-              Not modelled: iterations, mirroring, hooks, session affinity.",
+    about: "Flagger canary: checks metrics and raises the canary's traffic weight at each interval; rolls back on \
+            failed checks.",
+    details: "The canary is a separate Deployment at full scale next to the primary, and a router splits new \
+              connections between them. At each interval, Flagger checks the canary. It waits for unready pods until \
+              the progress deadline. A metric that is out of range or has no data counts as a failed check. One \
+              interval after `threshold` checks have failed, Flagger routes all traffic to the primary and scales the \
+              canary to 0.\n\nOtherwise, the canary's weight grows by `step_weight` up to `max_weight`. The primary \
+              then gets the new pod template through a rolling update, all traffic returns to it, and the canary is \
+              scaled down. Promotion takes at least interval x max_weight / step_weight; a rollback takes interval x \
+              threshold. Not simulated: iterations, mirroring, webhooks and session affinity.",
     settings: &SETTINGS,
     sources: &["flagger pkg/controller/scheduler.go", HOW, METRICS],
 };
@@ -58,18 +60,34 @@ const fn count_of(
 static SETTINGS: [Setting; 9] = [
     Setting {
         key: "interval",
-        about: "analysis.interval: time between two looks.",
+        about: "Time between canary checks (analysis.interval).",
         kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
         default: "\"60s\"",
         unit: "",
         source: HOW,
     },
-    count_of(("threshold", "checks"), 100_000, "1", "analysis.threshold: failed checks that roll back."),
-    count_of(("step_weight", "percent"), 100, "10", "analysis.stepWeight: what each passed check adds."),
-    count_of(("max_weight", "percent"), 100, "50", "analysis.maxWeight: the canary's last weight before promotion."),
+    count_of(
+        ("threshold", "checks"),
+        100_000,
+        "1",
+        "Number of failed checks that triggers a rollback (analysis.threshold).",
+    ),
+    count_of(
+        ("step_weight", "percent"),
+        100,
+        "10",
+        "Traffic weight added to the canary after each successful check (analysis.stepWeight).",
+    ),
+    count_of(
+        ("max_weight", "percent"),
+        100,
+        "50",
+        "Canary traffic weight at which the new version is promoted (analysis.maxWeight).",
+    ),
     Setting {
         key: "step_weight_promotion",
-        about: "analysis.stepWeightPromotion: what each tick gives back to the primary; 100: all at once.",
+        about: "Traffic weight moved back to the primary at each interval during promotion \
+                (analysis.stepWeightPromotion); 100 moves all traffic at once.",
         kind: Kind::Count { min: 1, max: 100 },
         default: "100",
         unit: "percent",
@@ -77,7 +95,7 @@ static SETTINGS: [Setting; 9] = [
     },
     Setting {
         key: "progress_deadline",
-        about: "progressDeadlineSeconds: a canary that is not Ready for this long is rolled back.",
+        about: "The canary is rolled back if its pods are not Ready for this long (progressDeadlineSeconds).",
         kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
         default: "\"10m\"",
         unit: "",
@@ -201,7 +219,7 @@ impl Flagger {
                 self.deliver(Delivery::Scale { set: self.canary, replicas: 0 });
                 self.hand.end(match sound {
                     true => Ok(()),
-                    false => Err(format!("flagger has rolled {} back", self.asked.name)),
+                    false => Err(format!("Flagger rolled back {}", self.asked.name)),
                 });
                 if sound {
                     turn.orders.rollouts.push((self.asked.app, RolloutStage::Completed, 100));
@@ -232,13 +250,13 @@ impl Flagger {
         self.unready = if ready { None } else { self.unready.or(Some(turn.now())) };
         let too_late = self.unready.is_some_and(|since| turn.now() >= since + self.is.deadline);
         if too_late {
-            return self.roll_back("its canary was not Ready within the progress deadline", turn);
+            return self.roll_back("the canary was not Ready within the progress deadline", turn);
         }
         if !ready {
             return;
         }
         if self.failed >= self.is.threshold {
-            return self.roll_back("too many checks have failed", turn);
+            return self.roll_back("too many canary checks failed", turn);
         }
         if self.weight > 0 && !self.check(turn) {
             self.failed += 1;
@@ -290,7 +308,7 @@ impl Flagger {
 
     /// `rollback`: all weight to the primary, and the canary goes.
     fn roll_back(&mut self, why: &str, turn: &mut Turn<'_, '_>) {
-        turn.remark(format!("flagger rolls {} back: {why}", self.asked.name));
+        turn.remark(format!("Flagger is rolling back {}: {why}", self.asked.name));
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Aborted, 0));
         self.weight = 0;
         self.deliver(Delivery::Weigh { set: self.canary, percent: 0 });

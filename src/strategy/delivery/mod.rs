@@ -7,6 +7,7 @@
 pub mod analysis;
 pub mod argo_blue_green;
 pub mod argo_canary;
+mod argo_settings;
 pub mod counts;
 pub mod flagger;
 pub mod hand;

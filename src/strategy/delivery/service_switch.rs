@@ -3,7 +3,7 @@
 use super::DeliveryEntry;
 use super::analysis::{MAX_ERRORS, MAX_P99, WINDOW, series_check};
 use super::argo_blue_green::{AUTO_PROMOTION, AUTO_PROMOTION_AFTER, BlueGreen, POST_ANALYSIS};
-use super::argo_canary::{
+use super::argo_settings::{
     ABORT_SCALE_DOWN_DELAY, COUNT, ERROR_LIMIT, FAILURE_LIMIT, INTERVAL, PROGRESS_DEADLINE, PROGRESS_DEADLINE_ABORT,
     SCALE_DOWN_DELAY,
 };
@@ -18,15 +18,15 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
 };
 
 /// Where a runbook's waits come from.
-const RUNBOOK: &str = "rollproof's estimate: a runbook's own wait; no tool fixes it";
+const RUNBOOK: &str = "rollproof estimate: depends on your runbook; there is no tool default";
 
 static ENTRY: Entry = Entry {
     name: "service-switch",
-    about: "Blue/green by hand: the new Deployment comes up beside the old one, then the Service's selector is switched.",
-    details: "As `argo-blue-green`, with the waits of a runbook: the new version is looked at for a while before the \
-              switch, its errors are watched afterwards, and the old Deployment is kept for an hour to switch back \
-              to. One atomic change of the endpoints; each proxy follows with its own lag, and open connections stay \
-              on old pods until these go.",
+    about: "Manual blue-green: starts a new Deployment next to the old one, then switches the Service's selector.",
+    details: "Like `argo-blue-green`, but with the waits of a manual runbook: the new version is observed before the \
+              switch, its error rate is monitored afterwards, and the old Deployment is kept for an hour for rollback. \
+              The endpoints change atomically, but each proxy applies the change with its own delay. Open connections \
+              stay on the old pods until those terminate.",
     settings: &SETTINGS,
     sources: &["kubernetes docs/concepts/workloads/management.md, canary deployments and label selectors"],
 };

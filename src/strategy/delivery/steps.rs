@@ -26,17 +26,22 @@ pub fn steps(text: &str) -> Result<Vec<Step>, String> {
 
 fn step(text: &str) -> Result<Step, String> {
     let words: Vec<&str> = text.split_whitespace().collect();
-    let unknown =
-        || format!("`{text}` is no step: write `weight 20`, `pause 1m`, `pause` (for ever), `analysis` or `scale 3`");
+    let unknown = || {
+        format!(
+            "invalid canary step `{text}`: use `weight 20`, `pause 1m`, `pause` (indefinite), `analysis` or `scale 3`"
+        )
+    };
     match words.as_slice() {
         ["weight", percent] => match percent.trim_end_matches('%').parse() {
             Ok(percent @ 0..=100) => Ok(Step::Weight(percent)),
-            Ok(_) | Err(_) => Err(format!("`{text}`: a weight is a percentage from 0 to 100")),
+            Ok(_) | Err(_) => {
+                Err(format!("invalid canary step `{text}`: the weight must be a percentage from 0 to 100"))
+            }
         },
         ["pause"] => Ok(Step::Pause(None)),
         ["pause", span] => match quantity::span(span) {
             Ok(span) => Ok(Step::Pause(Some(span))),
-            Err(_) => Err(format!("`{text}`: a pause lasts a duration such as `90s`")),
+            Err(_) => Err(format!("invalid canary step `{text}`: the pause must be a duration such as `90s`")),
         },
         ["analysis"] => Ok(Step::Analysis),
         ["scale", pods] => pods.parse().map(Step::Scale).map_err(|_| unknown()),
@@ -54,6 +59,6 @@ mod tests {
         let minute = Step::Pause(Some(Span::mins(1)));
         assert_eq!(read, [Step::Weight(20), minute, Step::Analysis, Step::Scale(3), Step::Pause(None)]);
         assert!(steps("weight 120").is_err_and(|why| why.contains("0 to 100")));
-        assert!(steps("paus 1m").is_err_and(|why| why.contains("no step")));
+        assert!(steps("paus 1m").is_err_and(|why| why.contains("invalid canary step `paus 1m`: use")));
     }
 }

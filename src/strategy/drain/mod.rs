@@ -80,13 +80,15 @@ impl DrainError {
     pub fn described(&self, seen: &Reported<'_>) -> String {
         let name = |pod: &PodId| seen.store().pod_label(*pod, seen.spec);
         match self {
-            DrainError::Cordon(error) => format!("error cordoning node: {error:?}"),
+            DrainError::Cordon(error) => format!("error cordoning node: {}", error.name()),
             DrainError::DaemonSet(pod) | DrainError::Unmanaged(pod) | DrainError::LocalData(pod) => {
                 format!("cannot delete {}: {}", self.refusal().map_or("", |(why, _)| why), name(pod))
             }
-            DrainError::List(error) => format!("error listing pods: {error:?}"),
-            DrainError::Evict(pod, error) => format!("error when evicting pod {}: {error:?}", name(pod)),
-            DrainError::Poll(pod, error) => format!("error when waiting for pod {} to terminate: {error:?}", name(pod)),
+            DrainError::List(error) => format!("error listing pods: {}", error.name()),
+            DrainError::Evict(pod, error) => format!("error when evicting pod {}: {}", name(pod), error.name()),
+            DrainError::Poll(pod, error) => {
+                format!("error when waiting for pod {} to terminate: {}", name(pod), error.name())
+            }
             DrainError::Refused(pod) => format!("error when evicting pod {}: global timeout reached", name(pod)),
             DrainError::Terminating(pod) => {
                 format!("error when waiting for pod {} to terminate: global timeout reached", name(pod))
@@ -110,7 +112,7 @@ impl Drained {
     /// How it went, for the timeline; `label` is the node's.
     pub fn told(&self, label: &str) -> String {
         let (pods, retries) = (self.pods, self.retries429);
-        format!("drain of {label}: {pods} pods, {retries} refused evictions tried again")
+        format!("drain of node {label} ended (pods: {pods}, retries of blocked evictions: {retries})")
     }
 
     /// What to say of it, if it failed.
@@ -230,7 +232,10 @@ impl Drain {
             Stage::Pods { deadline, alert, least, tasks } => {
                 if turn.now() >= *alert {
                     *alert = Time::NEVER;
-                    turn.remark(format!("alert: drain of {} goes on", turn.seen.instance(self.node).label));
+                    turn.remark(format!(
+                        "alert: drain of node {} has not finished yet",
+                        turn.seen.instance(self.node).label
+                    ));
                 }
                 if moved {
                     miss(tasks, turn.seen.pods_on(self.node));

@@ -125,7 +125,7 @@ fn two_budgets_on_a_pod_fail_its_task_while_the_others_go_on() {
     stage.run_until(secs(100));
     let (at, result) = stage.ended.clone().expect("it has ended");
     assert_eq!(at, Time::ZERO + Span::millis(12_020) + Span::ZERO, "{}", stage.transcript());
-    assert!(result.expect_err("one task failed").contains("SeveralBudgets"));
+    assert!(result.expect_err("one task failed").contains(ApiError::SeveralBudgets.name()));
 }
 
 #[test]

@@ -89,8 +89,11 @@ impl Gate {
         let now = turn.now();
         let found = self.looked.invalid(turn.seen, self.relevant);
         if self.firm && now >= self.deadline {
-            let why = found.map_or_else(|| "it was valid too late".to_owned(), |failure| failure.described(turn.seen));
-            return Some(Err(format!("cluster did not validate: {why}")));
+            let why = found.map_or_else(
+                || "the cluster became healthy only after the validation timeout".to_owned(),
+                |failure| failure.described(turn.seen),
+            );
+            return Some(Err(format!("cluster validation failed: {why}")));
         }
         let Some(failure) = found else {
             self.passed += 1;
@@ -100,7 +103,7 @@ impl Gate {
         self.passed = 0;
         self.next = Next::Retry { since: now };
         let late = !self.exact && now >= self.deadline;
-        (self.single || late).then(|| Err(format!("cluster did not validate: {}", failure.described(turn.seen))))
+        (self.single || late).then(|| Err(format!("cluster validation failed: {}", failure.described(turn.seen))))
     }
 
     /// The exact time-out of the older releases, which strikes between two ticks, too.
@@ -109,7 +112,10 @@ impl Gate {
         let over = self.exact && turn.now() >= self.deadline;
         over.then(|| {
             let why = self.looked.invalid(turn.seen, self.relevant).map(|failure| failure.described(turn.seen));
-            Err(format!("cluster did not validate in time: {}", why.unwrap_or_else(|| "it was valid too late".into())))
+            Err(format!(
+                "cluster validation timed out: {}",
+                why.unwrap_or_else(|| "the cluster became healthy only after the timeout".into())
+            ))
         })
     }
 

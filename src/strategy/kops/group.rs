@@ -309,7 +309,7 @@ fn validated(result: Result<(), String>, settings: &Settings, turn: &mut Turn<'_
     match result {
         Err(why) if settings.fail_on_validate_error => Err(RollError::Validation(why)),
         Err(why) => {
-            turn.remark(format!("ignoring: {why}"));
+            turn.remark(format!("ignoring error: {why}"));
             Ok(())
         }
         Ok(()) => Ok(()),
@@ -329,11 +329,11 @@ impl Tainting {
             match turn.answer(order)? {
                 Ok(()) | Err(ApiError::NotFound) => {}
                 Err(error) => {
-                    let text = format!("failed to taint node {}: {error:?}", turn.seen.instance(node).label);
+                    let text = format!("failed to taint node {}: {}", turn.seen.instance(node).label, error.name());
                     if settings.fail_on_drain_error {
                         return Some(Err(RollError::Drain(text)));
                     }
-                    turn.remark(format!("ignoring: {text}"));
+                    turn.remark(format!("ignoring error: {text}"));
                 }
             }
         }

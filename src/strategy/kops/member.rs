@@ -163,7 +163,7 @@ impl Member {
         match result {
             // A node that is gone needs no drain.
             Err(ApiError::NotFound) => Stage::Terminate,
-            Err(error) => self.drain_failed(&format!("error cordoning node: {error:?}"), settings, turn),
+            Err(error) => self.drain_failed(&format!("error cordoning node: {}", error.name()), settings, turn),
             Ok(()) if settings.era.deregisters => {
                 Stage::Exclude(turn.give(Command::ExcludeFromBalancers(self.machine.node)))
             }
@@ -175,7 +175,11 @@ impl Member {
         if let Err(error) = result
             && error != ApiError::NotFound
         {
-            return self.drain_failed(&format!("error excluding node from load balancer: {error:?}"), settings, turn);
+            return self.drain_failed(
+                &format!("error excluding node from load balancer: {}", error.name()),
+                settings,
+                turn,
+            );
         }
         // A worker's group has no load balancer of its own: those of Services go by the label. The last API server must
         // stay reachable, or its own drain could not go on (kops issue 14172).
@@ -198,7 +202,7 @@ impl Member {
         if drained.retries429 > 0 {
             let (label, times) = (&self.machine.label, drained.retries429);
             let times = if times == 1 { "once".to_owned() } else { format!("{times} times") };
-            turn.remark(format!("drain of {label}: refused evictions were tried again {times}"));
+            turn.remark(format!("drain of node {label}: blocked evictions were retried {times}"));
         }
         if !drained.errors.is_empty() {
             let errors: Vec<String> = drained.errors.iter().map(|error| error.described(turn.seen)).collect();
@@ -219,7 +223,7 @@ impl Member {
         if settings.fail_on_drain_error {
             return Stage::Over(Err(error));
         }
-        turn.remark(format!("ignoring: {error}"));
+        turn.remark(format!("ignoring error: {error}"));
         Stage::Terminate
     }
 

@@ -52,27 +52,28 @@ fn build(values: &Values, era: Era) -> Box<dyn Actor> {
 
 static NOW: Entry = Entry {
     name: "kops",
-    about: "kops reconcile cluster, as it is now: masters, then workers, who surge by one; gates ask for two \
-            validations.",
-    details: "Masters get their template and are rolled one after another; only then the workers get theirs, so that \
-              no new worker is newer than an API server, and their groups are rolled by name. A group is validated and \
-              softly tainted; one worker is detached, so that its replacement comes first; each machine is cordoned, \
-              labelled out of load balancers (a master leaves the API's, and is waited for until it has), drained for \
-              at most 15 minutes and terminated, and the cluster must validate twice before the next. An error in a \
-              master's group or a validation that times out stops the run; a failed drain abandons its group of \
-              workers only. With `instance_groups`, a role, `force` or `cloudonly` it is `kops update cluster \
-              --ignore-kubelet-version-skew` and `kops rolling-update cluster` of what is named.",
+    about: "Current kOps (`kops reconcile cluster`): replaces control-plane nodes, then workers with one surge node.",
+    details: "kOps updates the control plane's launch templates and replaces those nodes one at a time. Only then does \
+              it update the workers' templates, so no new worker is newer than an API server. Worker instance groups \
+              are replaced in name order.\n\nFor each group, kOps validates the cluster, adds a PreferNoSchedule taint \
+              to the old nodes, and detaches one worker so that its replacement starts first. Each node is cordoned, \
+              excluded from load balancers, drained for up to 15 minutes and terminated. For a control-plane node, \
+              kOps waits until it has left the API load balancer. The cluster must pass validation twice before the \
+              next node.\n\nAn error in a control-plane group or a validation timeout stops the upgrade; a failed \
+              worker drain abandons only that instance group. If `instance_groups`, `instance_group_roles`, `force` or \
+              `cloudonly` is set, this strategy simulates `kops update cluster --ignore-kubelet-version-skew` followed \
+              by `kops rolling-update cluster` on the selected groups.",
     settings: &NOW_SETTINGS,
     sources: SOURCES,
 };
 
 static OF_1_30: Entry = Entry {
     name: "kops-1.30",
-    about: "kops 1.24 to 1.30: update cluster, then rolling-update cluster; a new worker may be newer than the \
-            masters.",
-    details: "As kops, but `kops update cluster` gives masters and workers their template at once: a worker that comes \
-              while the masters roll, as an autoscaler asks for one, is of the new version already. A validation that \
-              passes at the tick after its time-out counts.",
+    about: "kOps 1.24 to 1.30 (`update cluster`, then `rolling-update cluster`): new workers can be newer than the \
+            control plane.",
+    details: "Like `kops`, but `kops update cluster` updates the control-plane and worker launch templates together. A \
+              worker launched during the control-plane upgrade, for example by an autoscaler, already runs the new \
+              version. A validation that passes on the first attempt after the timeout still counts as a success.",
     settings: &NOW_SETTINGS,
     sources: SOURCES,
 };
@@ -91,10 +92,11 @@ static NOW_SETTINGS: [Setting; 17] = settings(&Defaults {
 
 static OF_1_15: Entry = Entry {
     name: "kops-1.15",
-    about: "kops 1.15: short waits, one validation between machines, no surge, drains without a deadline.",
-    details: "As kops, without soft taints, surge and deregistration. A group begins with one validation that is not \
-              tried again. Any group's failures fail a validation, and the gate gives up exactly at its time-out. An \
-              error in a group of workers abandons that group only.",
+    about: "kOps 1.15: short waits, one validation between nodes, no surge, no drain timeout.",
+    details: "Like `kops`, but without PreferNoSchedule taints, surge or load balancer deregistration. Each instance \
+              group starts with one validation, which is not retried. A problem in any instance group fails \
+              validation, and validation stops exactly at its timeout. An error in a worker instance group abandons \
+              only that group.",
     settings: &OF_1_15_SETTINGS,
     sources: SOURCES,
 };
@@ -113,10 +115,11 @@ static OF_1_15_SETTINGS: [Setting; 17] = settings(&Defaults {
 
 static OF_2018: Entry = Entry {
     name: "kops-2018",
-    about: "kops 1.9 to 1.12: long fixed waits, one validation, and masters' errors that stop nothing.",
-    details: "As kops-1.15, with five minutes after each master, four after each worker and 90 seconds after each \
-              drain. An error in a master's group lets the next group begin, as in 1.9; each begins with one \
-              validation, so that it takes a cluster that looks valid to go on.",
+    about: "kOps 1.9 to 1.12: long fixed waits, one validation, and control-plane errors do not stop the upgrade.",
+    details: "Like `kops-1.15`, but waits five minutes after each control-plane node, four minutes after each worker \
+              and 90 seconds after each drain. After an error in a control-plane instance group, kOps continues with \
+              the next group, as in 1.9. Each group starts with one validation, so it proceeds only if the cluster \
+              looks healthy.",
     settings: &OF_2018_SETTINGS,
     sources: SOURCES,
 };

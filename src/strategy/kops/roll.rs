@@ -112,7 +112,7 @@ impl Roll {
         self.stage = Stage::Rolling;
         update_nodes(turn);
         if turn.seen.api.is_err() && !self.settings.cloudonly {
-            self.finish(Err("kops cannot reach the API and gives up".to_owned()), turn);
+            self.finish(Err("kOps stopped because it cannot reach the API server".to_owned()), turn);
             return;
         }
         self.list(turn);
@@ -137,14 +137,14 @@ impl Roll {
         let roles = if self.nodes_follow { Roles::ControlPlane } else { self.settings.roles };
         match groups(&self.settings, roles, turn.seen) {
             Ok(groups) => self.groups = groups,
-            Err(unknown) => return self.finish(Err(format!("no instance group is called `{unknown}`")), turn),
+            Err(unknown) => return self.finish(Err(format!("unknown instance group `{unknown}`")), turn),
         }
         let up_to_date = |(_, machine): (NodeId, &Instance)| {
             let pool = machine.pool.filter(|pool| !turn.seen.spec.pools[*pool].upgrade);
             !machine.running || pool.is_some() || machine.version == turn.seen.target(machine.pool)
         };
         if self.groups.is_empty() && turn.seen.instances().all(up_to_date) {
-            turn.remark("no update needed".to_owned());
+            turn.remark("no rolling update needed: all nodes are up to date".to_owned());
             self.nodes_follow = false;
         }
     }
@@ -177,7 +177,7 @@ impl Roll {
     fn group_failed(&mut self, name: &str, control_plane: bool, error: &RollError, turn: &mut Turn<'_, '_>) {
         let era = self.settings.era;
         let stops = if control_plane { era.master_error_stops } else { era.exits_on_timeout && error.is_exitable() };
-        let text = format!("group {name}: {error}");
+        let text = format!("instance group {name}: {error}");
         turn.remark(text.clone());
         self.errors.push(text);
         if stops {

@@ -164,71 +164,64 @@ const fn field(key: &'static str, kind: Kind, default: &'static str, about: &'st
     Setting { key, about, kind, default, unit: "", source: FIELDS }
 }
 
+// Descriptions of the settings, named after their keys.
+const CONTROL_PLANE_INTERVAL: &str =
+    "Minimum wait after terminating a control-plane instance (--control-plane-interval).";
+const NODE_INTERVAL: &str = "Minimum wait after terminating a worker instance (--node-interval).";
+const POST_DRAIN_DELAY: &str = "Wait between a successful drain and terminating the instance (--post-drain-delay).";
+const VALIDATION_TIMEOUT: &str = "Maximum wait for the cluster to pass validation (--validation-timeout). kOps \
+    retries every 30 s, so it may give up that much later.";
+const VALIDATE_COUNT: &str =
+    "Number of consecutive successful validations required, 10 s apart (--validate-count); 0 skips validation.";
+const DRAIN_TIMEOUT: &str = "Time limit for draining a node (--drain-timeout); 0s means no limit.";
+const FAIL_ON_DRAIN_ERROR: &str = "Whether a failed drain stops the update of the instance group \
+    (--fail-on-drain-error). If false, the instance is terminated anyway.";
+const FAIL_ON_VALIDATE_ERROR: &str =
+    "Whether a failed cluster validation stops the update of the instance group (--fail-on-validate-error).";
+const CLOUDONLY: &str = "Whether to replace instances without draining nodes or validating the cluster (--cloudonly).";
+const FORCE: &str = "Whether to also replace instances that are already up to date (--force).";
+const MAX_SURGE: &str =
+    "Number of extra workers launched in each instance group before old ones are drained (rollingUpdate.maxSurge).";
+const MAX_UNAVAILABLE: &str = "Number of workers in each instance group that may be unavailable at once, in addition \
+    to the surge (rollingUpdate.maxUnavailable). At least 1 if `max_surge` is 0.";
+const DRAIN_AND_TERMINATE: &str = "Whether old nodes are drained and terminated (rollingUpdate.drainAndTerminate). If \
+    false, kOps only taints them and launches the surge instances.";
+const DEREGISTER_CONTROL_PLANE: &str = "Whether to remove a control-plane node from the API load balancer before \
+    draining it. Ignored if there is only one control-plane node.";
+const INSTANCE_GROUPS: &str = "Comma-separated instance groups to update (--instance-group); empty means all. Each \
+    control-plane node is its own group.";
+const INSTANCE_GROUP_ROLES: &str = "Update only instance groups with this role (--instance-group-roles).";
+
 /// All settings, with these defaults.
 pub(super) const fn settings(own: &Defaults) -> [Setting; 17] {
     [
         START,
-        setting(
-            "control_plane_interval",
-            SPAN,
-            own.control_plane_interval,
-            "Least time between the end of a master's termination call and what follows.",
-        ),
-        setting("node_interval", SPAN, own.node_interval, "The same for a worker."),
-        setting("post_drain_delay", SPAN, own.post_drain_delay, "Wait after a drain that succeeded."),
-        setting(
-            "validation_timeout",
-            SPAN,
-            own.validation_timeout,
-            "A gate that has not passed by then fails; kops looks every 30 s and may be that late.",
-        ),
+        setting("control_plane_interval", SPAN, own.control_plane_interval, CONTROL_PLANE_INTERVAL),
+        setting("node_interval", SPAN, own.node_interval, NODE_INTERVAL),
+        setting("post_drain_delay", SPAN, own.post_drain_delay, POST_DRAIN_DELAY),
+        setting("validation_timeout", SPAN, own.validation_timeout, VALIDATION_TIMEOUT),
         Setting {
             unit: "successes",
-            ..setting(
-                "validate_count",
-                Kind::Count { min: 0, max: 1000 },
-                own.validate_count,
-                "Validations in a row, 10 s apart, that pass a gate; 0 skips it.",
-            )
+            ..setting("validate_count", Kind::Count { min: 0, max: 1000 }, own.validate_count, VALIDATE_COUNT)
         },
-        setting("drain_timeout", SPAN, own.drain_timeout, "Deadline of a drain; 0s, as in kubectl, for none."),
-        setting(
-            "fail_on_drain_error",
-            Kind::Bool,
-            "true",
-            "Whether a failed drain abandons the group; if not, the machine is terminated all the same.",
-        ),
-        setting("fail_on_validate_error", Kind::Bool, "true", "Whether a failed validation fails the group."),
-        setting("cloudonly", Kind::Bool, "false", "Neither drains nor validates."),
-        setting("force", Kind::Bool, "false", "Rolls machines that are up to date, too."),
-        field("max_surge", Kind::IntOrPercent, own.max_surge, "Workers of a group detached, and replaced, ahead."),
-        field(
-            "max_unavailable",
-            Kind::IntOrPercent,
-            own.max_unavailable,
-            "Workers of a group out of service at a time, beyond the surge; at least 1 where max_surge is 0.",
-        ),
-        field("drain_and_terminate", Kind::Bool, "true", "If not, the group's roll ends after taints and surge."),
+        setting("drain_timeout", SPAN, own.drain_timeout, DRAIN_TIMEOUT),
+        setting("fail_on_drain_error", Kind::Bool, "true", FAIL_ON_DRAIN_ERROR),
+        setting("fail_on_validate_error", Kind::Bool, "true", FAIL_ON_VALIDATE_ERROR),
+        setting("cloudonly", Kind::Bool, "false", CLOUDONLY),
+        setting("force", Kind::Bool, "false", FORCE),
+        field("max_surge", Kind::IntOrPercent, own.max_surge, MAX_SURGE),
+        field("max_unavailable", Kind::IntOrPercent, own.max_unavailable, MAX_UNAVAILABLE),
+        field("drain_and_terminate", Kind::Bool, "true", DRAIN_AND_TERMINATE),
         Setting {
             source: "kops pkg/instancegroups/instancegroups.go",
-            ..setting(
-                "deregister_control_plane",
-                Kind::Bool,
-                own.deregister_control_plane,
-                "Takes a master out of the API's load balancer before its drain, if it has others.",
-            )
+            ..setting("deregister_control_plane", Kind::Bool, own.deregister_control_plane, DEREGISTER_CONTROL_PLANE)
         },
-        setting(
-            "instance_groups",
-            Kind::Text,
-            "\"\"",
-            "Only these groups, comma-separated; a master is its own group.",
-        ),
+        setting("instance_groups", Kind::Text, "\"\"", INSTANCE_GROUPS),
         setting(
             "instance_group_roles",
             Kind::Choice(&["all", "control-plane", "node"]),
             "\"all\"",
-            "Only groups of this role.",
+            INSTANCE_GROUP_ROLES,
         ),
     ]
 }

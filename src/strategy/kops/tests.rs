@@ -89,7 +89,7 @@ fn a_drain_blocked_for_its_deadline_fails_its_group_and_the_next_group_is_begun(
     assert!(stage.store.nodes().now(node).unschedulable && stage.instances[node].running);
     assert!(at(&stage, "order terminate workers-1") > ended);
     let why = outcome(&stage).expect_err("a group failed");
-    assert!(why.starts_with("group clients: failed to drain node clients-1"), "{why}");
+    assert!(why.starts_with("instance group clients: failed to drain node clients-1"), "{why}");
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn an_error_in_the_first_masters_group_stops_kops_but_not_kops_of_2018() {
         stage.pod_on("master-1");
         stage.run_until(hours(2));
         let why = outcome(&stage).expect_err("a group failed");
-        assert!(why.contains("group master-1: failed to drain node master-1"), "{why}");
+        assert!(why.contains("instance group master-1: failed to drain node master-1"), "{why}");
         assert_eq!(stage.times("order terminate master-1"), 0);
         assert_eq!(stage.times("order terminate master-2"), touched, "{preset}:\n{}", stage.transcript());
     }
@@ -247,7 +247,7 @@ fn a_cluster_on_its_target_needs_no_update_unless_forced() {
         stage.run_until(hours(1));
         assert_eq!(outcome(&stage), Ok(()));
         assert_eq!(stage.times("order terminate master-1"), terminated);
-        assert_eq!(stage.times("remark: no update needed"), 1 - terminated);
+        assert_eq!(stage.times("remark: no rolling update needed: all nodes are up to date"), 1 - terminated);
     }
 }
 
@@ -255,7 +255,7 @@ fn a_cluster_on_its_target_needs_no_update_unless_forced() {
 fn a_group_that_does_not_exist_is_an_error_and_not_an_empty_run() {
     let mut stage = stage(spec(1, 1), "kops", "instance_groups = \"master-1, wrokers\"");
     stage.run_until(hours(1));
-    assert_eq!(outcome(&stage), Err("no instance group is called `wrokers`".to_owned()));
+    assert_eq!(outcome(&stage), Err("unknown instance group `wrokers`".to_owned()));
     assert_eq!(stage.times("order terminate master-1"), 0);
 }
 
@@ -282,7 +282,7 @@ fn the_only_master_stays_in_the_load_balancer_and_one_of_three_leaves_it() {
 fn an_api_that_is_silent_at_the_start_ends_the_run_and_one_that_comes_back_passes_the_gate() {
     for (preset, after, said) in [
         ("kops", Span::mins(10), "waiting for kubernetes API to be served: wait time exceeded"),
-        ("kops-1.30", Span::ZERO, "kops cannot reach the API and gives up"),
+        ("kops-1.30", Span::ZERO, "kOps stopped because it cannot reach the API server"),
     ] {
         let mut dead = stage(spec(1, 0), preset, "");
         dead.set_api(Err(ApiError::Timeout));

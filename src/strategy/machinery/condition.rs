@@ -117,7 +117,7 @@ pub(super) struct Subject<'a> {
 /// Why a condition does not hold; `None` if it does.
 pub(super) fn unmet(condition: Condition, subject: Subject<'_>, seen: &Reported<'_>) -> Option<String> {
     if seen.api.is_err() {
-        return Some("the API does not answer".to_owned());
+        return Some("the API server is not responding".to_owned());
     }
     match condition {
         Condition::Api => None,
@@ -132,13 +132,13 @@ pub(super) fn unmet(condition: Condition, subject: Subject<'_>, seen: &Reported<
             control_plane(own, seen)
         }
         Condition::EtcdSpare if seen.spec.control_plane.replicas == 2 => {
-            Some("etcd has two members and can spare none".to_owned())
+            Some("etcd has only two members, so taking one down would lose quorum".to_owned())
         }
         Condition::Etcd | Condition::EtcdSpare => seen
             .members
             .members()
             .find(|master| !seen.static_pod(*master, MasterProcess::Etcd).ready)
-            .map(|master| format!("etcd of master {} does not serve", master.0 + 1)),
+            .map(|master| format!("the etcd member on control-plane node {} is not serving", master.0 + 1)),
         Condition::MemberRemovable => {
             let node = subject.machine.and_then(|machine| machine.node(seen))?;
             seen.instance(node).master.and_then(|master| not_removable(master, seen))
@@ -159,7 +159,7 @@ fn not_ready(machine: Machine, seen: &Reported<'_>) -> Option<String> {
     match standing {
         Standing::Ready => None,
         Standing::Awaited => not_launched(machine, seen),
-        Standing::Booting => Some(format!("machine {label} has not joined")),
+        Standing::Booting => Some(format!("instance {label} has not joined the cluster")),
         Standing::Joining => Some(format!("node {label} is not ready")),
     }
 }
@@ -168,15 +168,15 @@ fn not_ready(machine: Machine, seen: &Reported<'_>) -> Option<String> {
 pub(super) fn not_launched(machine: Machine, seen: &Reported<'_>) -> Option<String> {
     let Machine::Coming(..) = machine else { return None };
     Some(match machine.refused(seen) {
-        Some(refused) => format!("a machine was not launched: {}", refused.why.name()),
-        None => "a machine was not launched yet".to_owned(),
+        Some(refused) => format!("a new instance could not be launched: {}", refused.why.name()),
+        None => "a new instance has not been launched yet".to_owned(),
     })
 }
 
 fn unfit(node: NodeId, seen: &Reported<'_>) -> Option<String> {
     let label = &seen.instance(node).label;
     match seen.node(node) {
-        None => Some(format!("machine {label} has not joined")),
+        None => Some(format!("instance {label} has not joined the cluster")),
         Some(object) if object.ready != NodeReady::True => Some(format!("node {label} is not ready")),
         Some(_) => None,
     }
@@ -185,7 +185,7 @@ fn unfit(node: NodeId, seen: &Reported<'_>) -> Option<String> {
 fn static_pods(master: MasterId, with_etcd: bool, seen: &Reported<'_>) -> Option<String> {
     let looked_at = MasterProcess::ALL.into_iter().filter(|process| with_etcd || *process != MasterProcess::Etcd);
     let mut failing = looked_at.filter(|process| !seen.static_pod(master, *process).ready);
-    failing.next().map(|process| format!("{} of master {} is not ready", process.name(), master.0 + 1))
+    failing.next().map(|process| format!("{} on control-plane node {} is not ready", process.name(), master.0 + 1))
 }
 
 /// What is wrong with the masters, one that is about to go left out.
@@ -196,7 +196,7 @@ fn control_plane(except: Option<NodeId>, seen: &Reported<'_>) -> Option<String> 
     }
     let (running, asked) = (machines().count(), seen.spec.control_plane.replicas);
     if except.is_none() && running < asked as usize {
-        return Some(format!("{running} of {asked} masters have a machine"));
+        return Some(format!("only {running} of {asked} control-plane instances are running"));
     }
     machines().filter_map(|(_, machine)| machine.master).find_map(|master| static_pods(master, true, seen))
 }
@@ -206,16 +206,18 @@ fn control_plane(except: Option<NodeId>, seen: &Reported<'_>) -> Option<String> 
 fn not_removable(master: MasterId, seen: &Reported<'_>) -> Option<String> {
     let standing = |member: MasterId| seen.members.standing(member);
     if let Some(learner) = seen.members.members().find(|member| standing(*member) == Some(Membership::Learner)) {
-        return Some(format!("etcd of master {} is still a learner", learner.0 + 1));
+        return Some(format!("the etcd member on control-plane node {} is still a learner", learner.0 + 1));
     }
     let others = || seen.members.members().filter(|member| *member != master);
     let healthy = others().filter(|member| seen.static_pod(*member, MasterProcess::Etcd).ready).count();
     let quorum = others().count() / 2 + 1;
     if healthy < quorum {
-        return Some(format!("etcd would have {healthy} healthy members where {quorum} make a majority"));
+        return Some(format!(
+            "removing this etcd member would lose quorum (healthy members left: {healthy}, needed: {quorum})"
+        ));
     }
     let complete = |member: MasterId| static_pods(member, true, seen).is_none();
-    (!others().any(complete)).then(|| "no other master runs all its pods".to_owned())
+    (!others().any(complete)).then(|| "no other control-plane node has all of its static pods ready".to_owned())
 }
 
 fn group_ready(group: Group, seen: &Reported<'_>) -> Option<String> {
@@ -224,7 +226,8 @@ fn group_ready(group: Group, seen: &Reported<'_>) -> Option<String> {
         Group::Masters => promised(None, seen).next(),
         Group::AllWorkers | Group::Everything => None,
     };
-    let launched = |node: NodeId| format!("the successor of {} is not launched yet", seen.instance(node).label);
+    let launched =
+        |node: NodeId| format!("the replacement for node {} has not been launched yet", seen.instance(node).label);
     next.map(launched).or_else(|| group.machines(seen).find_map(|(node, _)| unfit(node, seen)))
 }
 
@@ -239,7 +242,7 @@ fn extras_in_each_zone(subject: Subject<'_>, seen: &Reported<'_>) -> Option<Stri
         if !nodes.iter().any(|node| zone_of(*node) == zone && ready(node)) {
             let refused = subject.extras.iter().find_map(|machine| not_launched(*machine, seen));
             let why = refused.map_or(String::new(), |why| format!(": {why}"));
-            return Some(format!("no new machine is ready in zone {}{why}", zone.0 + 1));
+            return Some(format!("no new node is ready in zone {}{why}", zone.0 + 1));
         }
     }
     subject.extras.iter().find_map(|machine| not_ready(*machine, seen))
@@ -250,7 +253,7 @@ fn apps(seen: &Reported<'_>) -> Option<String> {
         let pods = seen.store().pods_of(app).iter().filter_map(|pod| seen.pod(*pod));
         let ready = pods.filter(|pod| pod.is_healthy()).count();
         let wanted = seen.pods_wanted(app) as usize;
-        (ready < wanted).then(|| format!("{ready} of {wanted} pods of {} are ready", asked.name))
+        (ready < wanted).then(|| format!("only {ready} of {wanted} pods of workload {} are ready", asked.name))
     })
 }
 

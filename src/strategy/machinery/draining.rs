@@ -52,12 +52,12 @@ impl DrainRun {
         }
         let Some(text) = drained.failure(label, turn.seen) else { return Some(Ok(())) };
         if self.forced || (is_late(&drained) && plan.on_deadline == OnDeadline::GoOn) {
-            turn.remark(format!("going on: {text}"));
+            turn.remark(format!("continuing despite an incomplete drain: {text}"));
             return Some(Ok(()));
         }
         match plan.on_deadline {
             OnDeadline::Force(wait) if is_late(&drained) => {
-                turn.remark(format!("past the budgets: {text}"));
+                turn.remark(format!("deleting the remaining pods, bypassing PodDisruptionBudgets: {text}"));
                 self.force(node, plan.how, wait);
                 // What is left is deleted in this call.
                 self.drain.step(turn).map(|_| Ok(()))

@@ -199,7 +199,7 @@ impl GroupRun {
 
     fn next(&mut self, stage: &Stage, open: bool, turn: &mut Turn<'_, '_>) -> Option<State> {
         if self.cancels_at(stage).is_some_and(|at| turn.now() >= at) {
-            return Some(self.go_back("the operator cancels", turn));
+            return Some(self.go_back("the operator canceled the upgrade", turn));
         }
         match &mut self.state {
             State::Begin => Some(self.begin(stage, turn)),
@@ -214,7 +214,8 @@ impl GroupRun {
             State::Premark(sweep) => {
                 let result = sweep.step(matches!(stage.on_error.api, Action::Retry(_)), turn)?;
                 turn.end(self.group.unit(), StepPhase::Premarked);
-                let failed = result.err().map(|error| self.left(Class::Api, error.name().to_owned(), stage, turn));
+                let why = result.err().map(|error| format!("failed to mark the old nodes: {}", error.name()));
+                let failed = why.map(|why| self.left(Class::Api, why, stage, turn));
                 Some(failed.unwrap_or_else(|| self.marked(stage, turn)))
             }
             State::Rolling => self.roll(stage, open, turn),
@@ -227,7 +228,11 @@ impl GroupRun {
                 let (next, rolls_back) = (State::Finish(*at + 1), *rolls_back);
                 (turn.now() >= *until).then(|| {
                     turn.end(self.group.unit(), StepPhase::Soak);
-                    if rolls_back { self.go_back("the operator finds something wrong", turn) } else { next }
+                    if rolls_back {
+                        self.go_back("the operator found a problem during the soak period", turn)
+                    } else {
+                        next
+                    }
                 })
             }
             State::FinishGate(at, run) => {
@@ -277,7 +282,7 @@ impl GroupRun {
             return None;
         }
         let Some(node) = self.pending.pop_front() else {
-            let text = format!("group {} was rolled back: {}", self.group.name(turn.seen), self.goes_back);
+            let text = format!("node group {} was rolled back: {}", self.group.name(turn.seen), self.goes_back);
             return Some(State::Over(Err(Left { text, stops: true })));
         };
         self.running.push(UnitRun::new(node, turn.now()));
@@ -298,7 +303,7 @@ impl GroupRun {
     ) -> Option<State> {
         let why = result.err()?;
         if let Action::Ignore = stage.on_error.of(class) {
-            turn.remark(format!("ignoring: {why}"));
+            turn.remark(format!("ignoring error: {why}"));
             return None;
         }
         Some(self.left(class, why, stage, turn))
@@ -359,10 +364,10 @@ impl GroupRun {
             match stage.on_error.of(failure.class) {
                 Action::Quarantine(most) if self.quarantined < most.of(self.size).max(1) => {
                     self.quarantined += 1;
-                    turn.remark(format!("left behind: {}", failure.text));
+                    turn.remark(format!("quarantining the node and continuing: {}", failure.text));
                 }
                 Action::PutBack => {
-                    turn.remark(format!("put back: {}", failure.text));
+                    turn.remark(format!("uncordoning the node to retry it later: {}", failure.text));
                     turn.give(Command::Uncordon(node));
                     self.pending.push_back(node);
                 }
@@ -434,7 +439,7 @@ impl GroupRun {
 
     /// What follows from an error that ends the group's turn.
     fn left(&mut self, class: Class, text: String, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
-        let text = format!("group {}: {text}", self.group.name(turn.seen));
+        let text = format!("node group {}: {text}", self.group.name(turn.seen));
         turn.remark(text.clone());
         match stage.on_error.of(class) {
             Action::RollBack if !self.retired => self.go_back(&text, turn),

@@ -1,4 +1,6 @@
-//! One machinery for all orchestrators but kops: a [`plan`] as plain data, and the state machines that run it.
+//! The engine behind most upgrade strategies: a [`plan`] as plain data, and the state machines that run it.
+//!
+//! The kOps and `by-hand` strategies do not use it; each has its own state machine.
 //!
 //! ```text
 //! run (stages, errors by class) -> group (selection, pace, surge, finish, rollback) -> unit (its steps)

@@ -35,9 +35,10 @@ impl RolloutRun {
     /// An error is a name that no app bears, or one whose pods no controller rolls out.
     pub(super) fn new(asked: &Rollout, seen: &Reported<'_>) -> Result<RolloutRun, String> {
         let found = seen.spec.apps.entries().find(|(_, app)| app.name == asked.app);
-        let (app, known) = found.ok_or_else(|| format!("no app is called `{}`", asked.app))?;
+        let (app, known) =
+            found.ok_or_else(|| format!("cannot roll out `{}`: the scenario has no such workload", asked.app))?;
         if known.keeper != Keeper::Controller {
-            return Err(format!("`{}` has no rollout: its pods are bare, or a Job's", asked.app));
+            return Err(format!("cannot roll out `{}`: its pods have no controller or belong to a Job", asked.app));
         }
         Ok(RolloutRun { app, deadline: asked.deadline, state: State::Before(seen.now) })
     }
@@ -65,7 +66,7 @@ impl RolloutRun {
                     Progress::Complete => Some(Ok(())),
                     Progress::Stalls => Some(Err(format!("the rollout of {name} exceeded its progress deadline"))),
                     Progress::Waits(why) if self.deadline.is_some_and(|deadline| now >= since + deadline) => {
-                        Some(Err(format!("the rollout of {name} was not complete in time: {why}")))
+                        Some(Err(format!("the rollout of {name} timed out: {why}")))
                     }
                     Progress::Waits(_) => None,
                 }
@@ -120,7 +121,7 @@ fn unfinished(app: AppId, seen: &Reported<'_>) -> Option<Progress> {
         (updated, _) if updated < wanted => {
             Progress::Waits(format!("rollout of {}: {updated} of {wanted} pods are updated", asked.name))
         }
-        _ if old > held => Progress::Waits(format!("rollout of {}: {old} old pods are left", asked.name)),
+        _ if old > held => Progress::Waits(format!("rollout of {}: {old} old pod(s) still running", asked.name)),
         (_, available) if available < wanted => {
             Progress::Waits(format!("rollout of {}: {available} of {wanted} updated pods are available", asked.name))
         }

@@ -230,7 +230,7 @@ fn groups(stage: &Stage, seen: &Reported<'_>) -> Result<Vec<Group>, String> {
         Groups::Named(names) => {
             let named = |name: &String| {
                 let found = seen.spec.pools.ids().find(|pool| seen.spec.pools[*pool].name == *name);
-                found.map(Group::Workers).ok_or_else(|| format!("no group of workers is called `{name}`"))
+                found.map(Group::Workers).ok_or_else(|| format!("unknown node pool `{name}`"))
             };
             names.iter().map(named).collect::<Result<Vec<Group>, String>>()?
         }

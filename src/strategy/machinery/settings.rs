@@ -33,13 +33,13 @@ pub const fn count(
 
 /// When a window opens, of a tool that has one.
 pub const fn window_opens(key: &'static str, source: &'static str) -> Setting {
-    let about = "When the window opens on each day; the run starts at midnight.";
+    let about = "Start of the daily maintenance window, as time after midnight. The simulation starts at midnight.";
     setting(key, Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) }, "\"0s\"", about, source)
 }
 
 /// How long a window stays open, of a tool that has one.
 pub const fn window_lasts(key: &'static str, source: &'static str) -> Setting {
-    let about = "How long the window stays open; 0s: there is no window, any time will do.";
+    let about = "Length of the daily maintenance window; 0s means no window, so the upgrade can run at any time.";
     setting(key, Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) }, "\"0s\"", about, source)
 }
 

@@ -84,7 +84,11 @@ impl SwapRun {
                 }
             }
         }
-        format!("{} of master {} did not come back in time", process.name(), self.master.0 + 1)
+        format!(
+            "timed out waiting for {} on control-plane node {} to become ready at the new version",
+            process.name(),
+            self.master.0 + 1
+        )
     }
 
     /// Says what it waits for, and why.
@@ -97,7 +101,7 @@ impl SwapRun {
         match self.awaited(turn) {
             Some(process) => {
                 let name = process.name();
-                turn.blocked(NotYet::Gate(format!("{name} of master {} is not ready", self.master.0 + 1)));
+                turn.blocked(NotYet::Gate(format!("{name} on control-plane node {} is not ready", self.master.0 + 1)));
             }
             None => turn.until(tick.after(now)),
         }

@@ -55,7 +55,7 @@ fn a_static_pod_that_does_not_come_back_moves_the_manifests_of_its_master_back()
     stage.broken_image = true;
     stage.run_until(hours(1));
     let (at, result) = stage.ended.clone().expect("the command fails");
-    assert!(result.expect_err("it fails").contains("did not come back in time"));
+    assert!(result.expect_err("it fails").contains("to become ready at the new version"));
     let swaps: Vec<(Time, String)> =
         stage.log.iter().filter(|(_, line)| line.starts_with("order swap")).cloned().collect();
     let [(tried, to), (back, from)] = swaps.as_slice() else { panic!("{}", stage.transcript()) };
@@ -185,7 +185,10 @@ fn openshift_raises_an_alert_after_an_hour_of_draining_and_goes_on() {
     stage.pod_on("workers-1");
     stage.run_until(hours(5));
     let drains = stage.when("begin draining workers-1").expect("it drains");
-    assert_eq!(stage.when("remark: alert: drain of workers-1 goes on"), Some(drains + Span::mins(60)));
+    assert_eq!(
+        stage.when("remark: alert: drain of node workers-1 has not finished yet"),
+        Some(drains + Span::mins(60))
+    );
     assert!(stage.ended.is_none());
 }
 

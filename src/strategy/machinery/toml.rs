@@ -19,7 +19,7 @@ const RETRY: Span = Span::secs(10);
 /// The plan of `[[strategy.stage]]`, with these settings of the strategy; `pools` are the groups of workers there are.
 pub fn plan(values: &Values, stages: &Item<'_>, pools: &[&str]) -> Plan {
     if stages.is_given() && stages.items().is_empty() {
-        stages.error(code::VALUE, "a plan needs at least one stage");
+        stages.error(code::VALUE, "the upgrade plan needs at least one `[[strategy.stage]]`");
     }
     let stages = stages.tables().into_iter().enumerate().map(|(index, reader)| stage(index, reader, pools)).collect();
     let window = unless_zero(values, "window_duration").map(|lasts| Window {
@@ -88,7 +88,10 @@ fn stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
         (&cancel, stage.rollback.after.is_some()),
     ] {
         if needs && stage.surge.is_none() && item.is_given() {
-            item.error(code::VALUE, "there is nothing to go back to or to take away: the stage has no `surge`");
+            item.error(
+                code::VALUE,
+                "this setting rolls back or removes nodes, which requires surge nodes: add `surge` to the stage",
+            );
         }
     }
     reader.finish();
@@ -96,8 +99,9 @@ fn stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
 }
 
 /// Why masters cannot have extra machines, and cannot go for good.
-const PLACE_IN_ETCD: &str = "only groups of workers can grow, shrink or be reimaged: a new master takes the place of the \
-                             one it replaces (`terminate`, after `remove-member` where its etcd member is to go too)";
+const PLACE_IN_ETCD: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a control-plane \
+                             node, use the `terminate` step, preceded by `remove-member` to also remove its etcd \
+                             member";
 
 /// Whether a last step is about machines launched ahead.
 fn needs_extras(finish: &Finish) -> bool {
@@ -129,9 +133,9 @@ fn step_of(item: &Item<'_>, groups: &Groups) -> Option<Step> {
         Step::Surge { .. } | Step::Transition(Transition::Replace | Transition::Retire | Transition::Reimage) => {
             (!groups.are_workers()).then_some(PLACE_IN_ETCD)
         }
-        Step::Swap(_) | Step::MoveLeader | Step::QuorumGuard | Step::RemoveMember => {
-            groups.are_workers().then_some("workers have no static pods and no etcd")
-        }
+        Step::Swap(_) | Step::MoveLeader | Step::QuorumGuard | Step::RemoveMember => groups.are_workers().then_some(
+            "this step applies only to control-plane nodes: workers have no control-plane static pods or etcd member",
+        ),
         _ => None,
     };
     wrong.into_iter().for_each(|why| item.error(code::VALUE, why));
@@ -172,9 +176,9 @@ fn select(reader: &mut Reader<'_>) -> Select {
     let item = reader.optional("select");
     let chosen = item.choice(&[("outdated", Select::Outdated), ("all", Select::All)]);
     if first.is_some() && chosen == Some(Select::All) {
-        let text = "`first` takes the first of the older machines, and none that has its version already";
+        let text = "`select = \"all\"` is ignored: `first` selects only nodes that are not yet at the target version";
         let warning = Problem::warning(code::VALUE, text, item.place());
-        reader.problems().report(warning.help("leave out `first` to take all, or `select`"));
+        reader.problems().report(warning.help("remove `first` to select all nodes, or remove `select`"));
     }
     first.or(chosen).unwrap_or(Select::Outdated)
 }
@@ -191,7 +195,7 @@ fn pace(reader: &mut Reader<'_>) -> Pace {
     let paces = [batch.is_some(), lock.is_some(), budget.is_given()];
     if paces.into_iter().filter(|given| *given).count() > 1 {
         let place = if budget.is_given() { &budget } else { &lock_item };
-        place.error(code::VALUE, "a stage has one pace: `batch`, `lock_period` or `budget`");
+        place.error(code::VALUE, "a stage can set only one of `batch`, `lock_period` and `budget`");
     }
     if let Some(most) = budget.int_or_percent() {
         return Pace::Budget { most: Amount::up(most), during: None };
@@ -300,7 +304,7 @@ fn gate(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     let known = Condition::ALL.map(|condition| (condition.name(), condition));
     let conditions = list(&reader.required("gate"), |name| name.choice(&known));
     if conditions.is_empty() {
-        item.error(code::VALUE, "a gate needs at least one condition");
+        item.error(code::VALUE, "`gate` needs at least one health check, such as \"node-ready\"");
     }
     let period = Span::millis(100)..=Span::mins(24 * 60);
     let gate = Gate {

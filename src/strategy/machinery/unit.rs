@@ -164,7 +164,8 @@ impl UnitRun {
         let now = turn.now();
         if let Doing::Begin = self.doing {
             if self.at == 0 && self.time_left(crew, now) == Some(Span::ZERO) {
-                let text = format!("{} has waited for too long for its turn", turn.seen.instance(self.node).label);
+                let text =
+                    format!("node {} timed out waiting for its upgrade to start", turn.seen.instance(self.node).label);
                 return Some(Err((Failure { class: Class::Gate, text }, false)));
             }
             self.doing = match self.begin(step, crew, turn) {
@@ -179,7 +180,7 @@ impl UnitRun {
                 // A node that is gone needs nothing.
                 Ok(()) | Err(ApiError::NotFound) => Some(Ok(())),
                 Err(error) => {
-                    let text = format!("{}: {}", turn.seen.instance(node).label, error.name());
+                    let text = format!("request for node {} failed: {}", turn.seen.instance(node).label, error.name());
                     let class = if let Step::RemoveMember = step { Class::Quorum } else { Class::Api };
                     Some(Err((Failure { class, text }, false)))
                 }
@@ -427,7 +428,7 @@ impl UnitRun {
                         turn.give(Command::Retire(node));
                     });
                 }
-                turn.remark(format!("to be tried again: {}", failure.text));
+                turn.remark(format!("will retry: {}", failure.text));
                 self.doing = Doing::Again { since: turn.now(), every, settled, why: failure.text };
             }
             Action::Hold => {
@@ -436,7 +437,7 @@ impl UnitRun {
                 self.doing = Doing::Held(failure.text);
             }
             Action::Ignore => {
-                turn.remark(format!("ignoring: {}", failure.text));
+                turn.remark(format!("ignoring error: {}", failure.text));
                 (self.at, self.doing) = (self.at + 1, Doing::Begin);
             }
             Action::RollBack => {
@@ -487,7 +488,10 @@ impl UnitRun {
 
     fn without_machine(&mut self, crew: &Crew<'_>, turn: &mut Turn<'_, '_>) {
         self.gone = true;
-        let text = format!("machine {} is gone: somebody has deleted it", turn.seen.instance(self.node).label);
+        let text = format!(
+            "instance {} was deleted by something other than the upgrade tool",
+            turn.seen.instance(self.node).label
+        );
         if crew.stage.skips_gone {
             turn.remark(text);
             self.over(Ok(()), turn);
@@ -514,7 +518,9 @@ impl UnitRun {
         let (Some(step), None) = (steps.get(self.at), &self.result) else { return };
         match &self.doing {
             Doing::Begin => {}
-            Doing::Alone => turn.blocked(NotYet::Gate("etcd's quorum guard: another master is not back".to_owned())),
+            Doing::Alone => turn.blocked(NotYet::Gate(
+                "the etcd quorum guard is waiting for another control-plane node to finish upgrading".to_owned(),
+            )),
             Doing::Asked(_) => {
                 if turn.seen.api.is_err() {
                     turn.blocked(NotYet::ApiSilent);

@@ -83,7 +83,7 @@ impl GroupRun {
         if self.extras.is_empty() {
             return Some(why);
         }
-        turn.remark(format!("{why}: one machine ahead has to do"));
+        turn.remark(format!("{why}; continuing with a single surge node"));
         None
     }
 

@@ -114,7 +114,7 @@ impl GroupRun {
             Pace::Window { brake: true, .. } if !self.pending.is_empty() => {
                 turn.poll(Poll { phase: now, period: BRAKE_LOOK }, Sight::Machines);
                 if self.running.is_empty() {
-                    turn.blocked(NotYet::Gate("machines of the group are not ready".to_owned()));
+                    turn.blocked(NotYet::Gate("some nodes in the node group are not ready".to_owned()));
                 }
             }
             Pace::Budget { most, during } if !self.pending.is_empty() => {
@@ -124,7 +124,11 @@ impl GroupRun {
                 }
                 let none = allowed(most, during, self.size, now) == 0;
                 if self.running.is_empty() && (none || self.unready(turn) > 0) {
-                    let why = if none { "the budget allows no node" } else { "machines of the group are not ready" };
+                    let why = if none {
+                        "the node disruption budget currently allows 0 nodes"
+                    } else {
+                        "some nodes in the node group are not ready"
+                    };
                     turn.blocked(NotYet::Gate(why.to_owned()));
                 }
             }

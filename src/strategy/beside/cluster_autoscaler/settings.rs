@@ -1,0 +1,125 @@
+//! Description and settings of the `cluster-autoscaler` actor.
+
+use crate::base::Span;
+use crate::config::{Entry, Kind, Setting};
+use crate::strategy::beside::setting;
+
+pub(super) static RECORD: Entry = Entry {
+    name: "cluster-autoscaler",
+    about: "Cluster Autoscaler: adds nodes for unschedulable pods and removes underutilized nodes.",
+    details: "Manages the node pools that have a `max_size`. On every scan it looks for Pending pods that fit neither \
+              on an existing node nor on one that is being provisioned, and scales up a node group by as many nodes as \
+              they need. If several groups would fit, it picks the one that leaves the least capacity idle (the \
+              default expander from 1.33; random before). An instance that has not registered within \
+              `max_node_provision_time` is abandoned, and its group is put in back-off.\n\nA node is removed if its \
+              requests stay below `utilization_threshold` for `unneeded_time` and all of its pods fit elsewhere. Up to \
+              ten empty nodes are removed at once, other nodes one at a time. Each node is tainted (simulated as a \
+              cordon) and drained, and evictions that a PodDisruptionBudget (PDB) blocks are retried for up to two \
+              minutes. A node is skipped if one of its pods has a PDB that currently allows no eviction.\n\nThe \
+              autoscaler is unaware of upgrades: it treats surge nodes and nodes that the upgrade has drained as \
+              unneeded. Its timers start at the beginning of the run.",
+    settings: &SETTINGS,
+    sources: &[FAQ, "kubernetes/autoscaler cluster-autoscaler/config/const.go, core/scaledown, core/scaleup"],
+};
+
+const FAQ: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md";
+const SPAN: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(24 * 60) };
+
+static SETTINGS: [Setting; 13] = [
+    setting(
+        "scan_interval",
+        SPAN,
+        "\"10s\"",
+        "How often the autoscaler checks whether to scale up or down (--scan-interval).",
+        FAQ,
+    ),
+    setting(
+        "scale_down",
+        Kind::Bool,
+        "true",
+        "Whether the autoscaler removes unneeded nodes (--scale-down-enabled).",
+        FAQ,
+    ),
+    setting(
+        "utilization_threshold",
+        Kind::Ratio,
+        "0.5",
+        "A node can be scaled down when both its CPU and its memory requests are below this fraction of its capacity \
+         (--scale-down-utilization-threshold).",
+        FAQ,
+    ),
+    setting(
+        "unneeded_time",
+        SPAN,
+        "\"10m\"",
+        "How long a node must be unneeded before it is removed (--scale-down-unneeded-time).",
+        FAQ,
+    ),
+    setting(
+        "unready_time",
+        SPAN,
+        "\"20m\"",
+        "How long a NotReady node must be unneeded before it is removed (--scale-down-unready-time).",
+        FAQ,
+    ),
+    setting(
+        "delay_after_add",
+        SPAN,
+        "\"10m\"",
+        "How long scale-down is paused after a scale-up (--scale-down-delay-after-add).",
+        FAQ,
+    ),
+    setting(
+        "delay_after_failure",
+        SPAN,
+        "\"3m\"",
+        "How long scale-down is paused after a failed scale-down (--scale-down-delay-after-failure).",
+        FAQ,
+    ),
+    setting(
+        "max_graceful_termination",
+        SPAN,
+        "\"600s\"",
+        "Maximum termination grace period for a pod during scale-down (--max-graceful-termination-sec).",
+        FAQ,
+    ),
+    setting(
+        "max_pod_eviction_time",
+        SPAN,
+        "\"2m\"",
+        "How long to retry an eviction that a PodDisruptionBudget blocks before the node's scale-down fails \
+         (--max-pod-eviction-time).",
+        "kubernetes/autoscaler cluster-autoscaler/core/scaledown/actuation/drain.go: DefaultPodEvictionTimeout",
+    ),
+    setting(
+        "max_node_provision_time",
+        SPAN,
+        "\"15m\"",
+        "How long a new instance may take to register as a node before it is abandoned (--max-node-provision-time).",
+        FAQ,
+    ),
+    setting(
+        "skip_critical",
+        Kind::Bool,
+        "true",
+        "Whether kube-system pods without a PodDisruptionBudget block scale-down of their node \
+         (--skip-nodes-with-system-pods). Workloads marked `critical` count as kube-system pods.",
+        FAQ,
+    ),
+    setting(
+        "system_pod_timeout",
+        SPAN,
+        "\"1h\"",
+        "How long after its creation a kube-system pod blocks scale-down of its node \
+         (--blocking-system-pod-distruption-timeout).",
+        FAQ,
+    ),
+    setting(
+        "expander",
+        Kind::Choice(&["least-waste", "random"]),
+        "\"least-waste\"",
+        "How to choose the node group to scale up when several would fit (--expander). The default was `random` up to \
+         1.32.",
+        FAQ,
+    ),
+];

@@ -1,0 +1,178 @@
+//! Description and settings of `argo-canary`. The blue-green strategies share the analysis and deadline settings.
+
+use super::analysis::{Bounds, MAX_ERRORS, MAX_P99, Series, WINDOW};
+use crate::base::Span;
+use crate::config::quantity::LONGEST;
+use crate::config::{Entry, Kind, Setting, Values};
+
+const SPEC: &str = "argo-rollouts docs/features/specification.md";
+/// The specification says 1 of both; the code is right.
+const DEFAULTS: &str = "argo-rollouts utils/defaults/defaults.go: DefaultMaxSurge, DefaultMaxUnavailable";
+const ANALYSIS: &str = "argo-rollouts docs/features/analysis.md";
+
+pub(super) static ENTRY: Entry = Entry {
+    name: "argo-canary",
+    about: "Argo Rollouts canary: shifts traffic in steps, with pauses and analyses; a failed analysis aborts the \
+            rollout.",
+    details: "The new ReplicaSet receives a growing share of requests, step by step. Without a traffic router, the \
+              weight is approximated by pod counts, with one extra pod if maxSurge allows it and the result is closer. \
+              The stable ReplicaSet keeps at least one pod until the weight is 100. With a router, the stable \
+              ReplicaSet stays at full scale and the router splits new connections.\n\nA failed analysis aborts the \
+              rollout: all traffic returns to the stable ReplicaSet at once, and the canary is scaled down 30 s later \
+              (with a router) or within the surge limits (without one). The rollout then stays Degraded until it is \
+              retried manually. Exceeding the progress deadline only marks the rollout Degraded, unless \
+              `progress_deadline_abort` is set. Not simulated: experiments, header routing, mirroring and inconclusive \
+              metrics.",
+    settings: &SETTINGS,
+    sources: &[
+        "argo-rollouts docs/features/canary.md, analysis.md, scaledown-aborted-rs.md",
+        "argo-rollouts utils/replicaset/canary.go",
+    ],
+};
+
+const fn span(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
+    Setting { key, about, kind: Kind::Duration { min: Span::ZERO, max: LONGEST }, default, unit: "", source }
+}
+const fn flag(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
+    Setting { key, about, kind: Kind::Bool, default, unit: "", source }
+}
+
+/// `interval` of a series.
+pub(super) const INTERVAL: Setting =
+    span("interval", "\"0s\"", "Time between analysis measurements; 0s means a single measurement.", ANALYSIS);
+/// `count` of a series.
+pub(super) const COUNT: Setting = Setting {
+    key: "count",
+    about: "Number of measurements in each analysis, if `interval` is not 0s.",
+    kind: Kind::Count { min: 1, max: 100_000 },
+    default: "5",
+    unit: "measurements",
+    source: "argo-rollouts docs/features/analysis.md: the examples use count 5; the field has no default",
+};
+/// `failure_limit` of a series.
+pub(super) const FAILURE_LIMIT: Setting = Setting {
+    key: "failure_limit",
+    about: "The analysis fails when more than this many measurements have failed (failureLimit).",
+    kind: Kind::Count { min: 0, max: 100_000 },
+    default: "0",
+    unit: "measurements",
+    source: ANALYSIS,
+};
+/// `error_limit` of a series.
+pub(super) const ERROR_LIMIT: Setting = Setting {
+    key: "error_limit",
+    about: "The analysis fails when more than this many consecutive measurements return no data \
+            (consecutiveErrorLimit).",
+    kind: Kind::Count { min: 0, max: 100_000 },
+    default: "4",
+    unit: "measurements",
+    source: ANALYSIS,
+};
+/// `scale_down_delay`.
+pub(super) const SCALE_DOWN_DELAY: Setting = span(
+    "scale_down_delay",
+    "\"30s\"",
+    "How long the old ReplicaSet keeps running after traffic has moved to the new one (scaleDownDelaySeconds).",
+    SPEC,
+);
+/// `abort_scale_down_delay`.
+pub(super) const ABORT_SCALE_DOWN_DELAY: Setting = span(
+    "abort_scale_down_delay",
+    "\"30s\"",
+    "How long the new ReplicaSet keeps running after an abort (abortScaleDownDelaySeconds); 0s keeps it indefinitely.",
+    SPEC,
+);
+/// `progress_deadline`.
+pub(super) const PROGRESS_DEADLINE: Setting = span(
+    "progress_deadline",
+    "\"10m\"",
+    "The rollout becomes Degraded after this long without progress (progressDeadlineSeconds).",
+    SPEC,
+);
+/// `progress_deadline_abort`.
+pub(super) const PROGRESS_DEADLINE_ABORT: Setting = flag(
+    "progress_deadline_abort",
+    "false",
+    "Whether to abort the rollout when it exceeds the progress deadline (progressDeadlineAbort).",
+    SPEC,
+);
+
+static SETTINGS: [Setting; 18] = [
+    Setting {
+        key: "steps",
+        about: "Comma-separated canary steps: `weight N` (percent of traffic), `pause 1m`, `pause` (until promoted \
+                manually), `analysis`, `scale N` (canary replicas).",
+        kind: Kind::Text,
+        default: "\"weight 20, analysis, weight 40, pause 10s, weight 60, pause 10s, weight 80, pause 10s\"",
+        unit: "",
+        source: "argo-rollouts docs/getting-started.md, with an analysis in place of its first pause",
+    },
+    Setting {
+        key: "router",
+        about: "How traffic is split: `none` approximates weights with pod counts; `mesh` uses a traffic router for \
+                all clients.",
+        kind: Kind::Choice(&["none", "mesh"]),
+        default: "\"none\"",
+        unit: "",
+        source: "argo-rollouts docs/features/traffic-management/index.md",
+    },
+    Setting {
+        key: "max_surge",
+        about: "Maximum number of pods above the desired replica count (maxSurge). Percentages round up. Ignored with \
+                a traffic router.",
+        kind: Kind::IntOrPercent,
+        default: "\"25%\"",
+        unit: "",
+        source: DEFAULTS,
+    },
+    Setting {
+        key: "max_unavailable",
+        about: "Maximum number of unavailable pods during the rollout (maxUnavailable). Percentages round down. \
+                Ignored with a traffic router.",
+        kind: Kind::IntOrPercent,
+        default: "\"25%\"",
+        unit: "",
+        source: DEFAULTS,
+    },
+    flag(
+        "dynamic_stable_scale",
+        "false",
+        "Whether the stable ReplicaSet scales down as its traffic weight falls (dynamicStableScale); requires a \
+         traffic router. After an abort, traffic returns as stable pods become available.",
+        SPEC,
+    ),
+    flag(
+        "background",
+        "false",
+        "Whether the analysis also runs in the background during all steps, once the canary receives traffic.",
+        ANALYSIS,
+    ),
+    INTERVAL,
+    COUNT,
+    FAILURE_LIMIT,
+    ERROR_LIMIT,
+    WINDOW,
+    MAX_ERRORS,
+    MAX_P99,
+    SCALE_DOWN_DELAY,
+    ABORT_SCALE_DOWN_DELAY,
+    PROGRESS_DEADLINE,
+    PROGRESS_DEADLINE_ABORT,
+    span(
+        "min_ready",
+        "\"0s\"",
+        "How long a new pod must be Ready before it counts as available (minReadySeconds).",
+        SPEC,
+    ),
+];
+
+/// The series of the settings above.
+pub(super) fn series(values: &Values) -> Series {
+    Series {
+        bounds: Bounds::of(values),
+        count: values.count("count") as u32,
+        interval: values.span("interval"),
+        failure_limit: values.count("failure_limit") as u32,
+        error_limit: values.count("error_limit") as u32,
+    }
+}
