@@ -78,7 +78,8 @@ fn stray_characters_are_named_where_they_stand() {
     let bom = problems_of("[cluster]\np = 1\n\u{feff}surge = 1");
     assert_eq!(
         bom,
-        ["3:1 E0103 a byte order mark within the text | remove it; it may only be the first character of a file"]
+        ["3:1 E0103 unexpected byte order mark (U+FEFF) | remove the byte order mark; it is allowed only at the \
+             start of a file"]
     );
     let cr = line("p = 1\r surge = 1");
     assert_eq!(
@@ -86,13 +87,15 @@ fn stray_characters_are_named_where_they_stand() {
         ["2:6 E0103 carriage return must be followed by newline, expected newline | end lines with LF or CRLF"]
     );
     for (text, place) in [("about = \"a\0b\"", "2:11"), ("about = 'a\u{1b}b'", "2:11")] {
-        let wanted =
-            format!("{place} E0103 a control character within text | write it as an escape, such as \"\\u001b\"");
+        let wanted = format!(
+            "{place} E0103 control character in a string | write the character as an escape sequence, such as \
+                 \"\\u001b\""
+        );
         assert_eq!(line(text), [wanted]);
     }
     assert_eq!(
         line("name = \"a\\u0000\"")[0].split(" | ").next(),
-        Some("2:8 E0202 `cluster.name` is not a name: \"a\0\"")
+        Some("2:8 E0202 `cluster.name` is not a valid name: \"a\0\"")
     );
     assert_eq!(line("about = \"\\u001b[2J\u{202e}\""), Vec::<String>::new());
     assert_eq!(problems_of("\u{feff}[cluster]\r\np = 1\r\n"), Vec::<String>::new());
@@ -115,7 +118,7 @@ fn a_count_of_the_wrong_type_or_size_says_what_was_found() {
         assert!(said.len() == 1 && said[0].split(" | ").next() == Some(wanted.as_str()), "{said:?}");
     }
     assert!(line("replicas = \"3\"")[0].ends_with(" | write it without quotes: 3"));
-    let huge = "`18446744073709551615` does not fit: integers have 64 bits";
+    let huge = "`18446744073709551615` does not fit in a 64-bit integer";
     assert_eq!(line("replicas = 18446744073709551615"), [format!("2:12 E0105 {huge}")]);
 }
 
@@ -123,11 +126,11 @@ fn a_count_of_the_wrong_type_or_size_says_what_was_found() {
 fn numbers_that_are_not_finite_are_refused_wherever_they_stand() {
     assert_eq!(line("rps = nan"), ["2:7 E0105 `nan` is not accepted: numbers must be finite"]);
     assert_eq!(line("rps = -inf"), ["2:7 E0105 `-inf` is not accepted: numbers must be finite"]);
-    assert_eq!(line("rps = 1e400"), ["2:7 E0105 `1e400` is too large for a number"]);
+    assert_eq!(line("rps = 1e400"), ["2:7 E0105 `1e400` is too large for a floating-point number"]);
     assert_eq!(line("list = [1, { a = nan }]"), ["2:18 E0105 `nan` is not accepted: numbers must be finite"]);
     assert_eq!(line("rps = -0.0"), Vec::<String>::new());
     assert!(line("rps = -1")[0].starts_with("2:7 E0202 `cluster.rps`: `-1` is out of range"));
-    assert!(line("rps = 2000000000")[0].contains("a rate lies in 0 to 1000000000"));
+    assert!(line("rps = 2000000000")[0].contains("a rate must be from 0 to 1000000000"));
 }
 
 #[test]
@@ -135,7 +138,7 @@ fn a_share_lies_between_nothing_and_all() {
     for wrong in ["1.0000001", "-0.1", "2", "-1"] {
         let said = line(&format!("p = {wrong}"));
         assert_eq!(said.len(), 1);
-        assert!(said[0].starts_with(&format!("2:5 E0202 `cluster.p`: `{wrong}` is not a share")), "{said:?}");
+        assert!(said[0].starts_with(&format!("2:5 E0202 `cluster.p`: `{wrong}` is out of range")), "{said:?}");
         assert!(said[0].contains("[0, 1]"));
     }
     assert_eq!(line("p = \"25%\""), Vec::<String>::new());
@@ -152,7 +155,8 @@ fn a_duplicate_names_both_places() {
         problems_of("cluster = { p = 1, \"p\" = 0 }"),
         ["1:20 E0104 duplicate key `\"p\"` + 1:13 first defined here"]
     );
-    let extended = "2:10 E0104 `p` is no table: it was given a value of type integer + 1:9 first defined here";
+    let extended =
+        "2:10 E0104 `p` cannot be used as a table: it already has a value of type integer + 1:9 first defined here";
     assert_eq!(problems_of("cluster.p = 1\n[cluster.p.q]\n"), [extended]);
 }
 
@@ -176,30 +180,33 @@ fn a_duration_needs_a_number_a_known_unit_and_a_range() {
     for (value, said) in [
         ("10", "E0201 `cluster.wait` has no unit | write \"10s\""),
         ("\"10\"", "E0202 `cluster.wait`: `10` has no unit; write \"10s\" for seconds"),
-        ("\"-5s\"", "E0202 `cluster.wait`: `-5s` is negative; a duration is at least \"0s\""),
+        ("\"-5s\"", "E0202 `cluster.wait`: `-5s` is negative; a duration must be at least \"0s\""),
         ("-5", "E0201 `cluster.wait` must be a duration such as \"90s\", found the integer -5"),
-        ("\"18446744073709551615s\"", "E0202 `cluster.wait`: `18446744073709551615s` is longer than 100 years"),
+        (
+            "\"18446744073709551615s\"",
+            "E0202 `cluster.wait`: `18446744073709551615s` exceeds the maximum duration of 100 years",
+        ),
     ] {
         assert_eq!(line(&format!("wait = {value}")), [format!("2:8 {said}")]);
     }
-    assert!(line("wait = \"10 parsecs\"")[0].contains("no unit of time is called `parsecs`"));
-    assert!(line("wait = \"1e30s\"")[0].contains("no unit of time is called `e`"));
+    assert!(line("wait = \"10 parsecs\"")[0].contains("unknown time unit `parsecs`"));
+    assert!(line("wait = \"1e30s\"")[0].contains("unknown time unit `e`"));
     let zero = "2:10 E0202 `cluster.period` must be a duration of at least 1ms, found the string \"0s\"";
     assert_eq!(line("period = \"0s\""), [zero]);
 }
 
 #[test]
 fn choices_versions_and_percentages_say_how_to_write_them() {
-    let near = "2:8 E0205 `cluster.mode` cannot be \"kop\" | did you mean \"kops\"? Offered: `kops`, `kubeadm`";
+    let near = "2:8 E0205 `cluster.mode` cannot be \"kop\" | did you mean \"kops\"? Valid values: `kops`, `kubeadm`";
     assert_eq!(line("mode = \"kop\""), [near]);
-    let far = "2:8 E0205 `cluster.mode` cannot be \"terraform\" | write one of `kops`, `kubeadm`";
+    let far = "2:8 E0205 `cluster.mode` cannot be \"terraform\" | valid values: `kops`, `kubeadm`";
     assert_eq!(line("mode = \"terraform\""), [far]);
     let short =
         "2:11 E0202 `cluster.version`: `1.x` is not a version; write two or three numbers, as \"1.34\" or \"1.14.10\"";
     assert_eq!(line("version = \"1.x\""), [short]);
     let float = "2:11 E0201 `cluster.version` must be a version in quotes, such as \"1.14.10\", found the float 1.14";
     assert_eq!(line("version = 1.14"), [float]);
-    assert_eq!(line("surge = \"150%\""), ["2:9 E0202 `cluster.surge`: `150%` is more than \"100%\""]);
+    assert_eq!(line("surge = \"150%\""), ["2:9 E0202 `cluster.surge`: `150%` exceeds the maximum of \"100%\""]);
     assert!(line("surge = 1.5")[0].ends_with("found the float 1.5"));
 }
 
@@ -211,14 +218,17 @@ fn a_distribution_has_one_sound_form() {
             "2:11 E0204 unknown key `unifrom` in `cluster.delay` | did you mean `uniform`?",
         ),
         ("{}", "2:9 E0203 `cluster.delay` needs one of `fixed`, `uniform`, `exponential`, `lognormal`"),
-        ("{ uniform = [\"2s\", \"1s\"] }", "2:21 E0202 `cluster.delay.uniform`: the first duration exceeds the second"),
+        (
+            "{ uniform = [\"2s\", \"1s\"] }",
+            "2:21 E0202 `cluster.delay.uniform`: the minimum (first duration) is greater than the maximum (second)",
+        ),
         (
             "{ lognormal = { median = \"0s\", p99 = \"1s\" } }",
             "2:34 E0202 `cluster.delay.lognormal.median` must be a duration of at least 1ns, found the string \"0s\"",
         ),
         (
             "{ lognormal = { median = \"2s\", p99 = \"1s\" } }",
-            "2:23 E0202 `cluster.delay.lognormal`: `p99` is below `median`",
+            "2:23 E0202 `cluster.delay.lognormal`: `p99` must not be less than `median`",
         ),
         ("{ exponential = { base = \"1s\" } }", "2:25 E0203 `cluster.delay.exponential.mean` is missing"),
     ] {
@@ -226,7 +236,7 @@ fn a_distribution_has_one_sound_form() {
     }
     assert!(
         line("delay = { fixed = \"1s\", uniform = [\"1s\", \"2s\"] }")[0]
-            .starts_with("2:35 E0202 `fixed` and `uniform` exclude")
+            .starts_with("2:35 E0202 `fixed` and `uniform` are mutually exclusive")
     );
 }
 
@@ -235,16 +245,16 @@ fn all_syntax_errors_are_told_in_one_pass_and_none_twice() {
     let said =
         line("wait = 10s\non = yes\nreplicas: 3\nperiod == \"1s\"\nrps = \nabout = \"x\nmode = 'kops\nname = \"A\"\n");
     let wanted = [
-        "2:8 E0103 `10s` is not a value | text stands in quotes: \"10s\"",
-        "3:6 E0103 `yes` is not a value | write `true`, or \"yes\" for text",
-        "4:11 E0103 key with no value, expected `=` | TOML gives values with `=`, not `:`",
+        "2:8 E0103 `10s` is not a valid TOML value | put strings in quotes: \"10s\"",
+        "3:6 E0103 `yes` is not a valid TOML value | write `true`, or \"yes\" for a string",
+        "4:11 E0103 key with no value, expected `=` | TOML assigns values with `=`, not `:`",
         "5:9 E0103 extra `=`",
         "6:7 E0103 a value is missing",
-        "7:11 E0103 text is never closed: `\"` is missing",
-        "8:13 E0103 text is never closed: `'` is missing",
+        "7:11 E0103 unterminated string: the closing `\"` is missing",
+        "8:13 E0103 unterminated string: the closing `'` is missing",
     ];
     assert_eq!(said[..7], wanted);
-    assert!(said[7].starts_with("9:8 E0202 `cluster.name` is not a name: \"A\""), "{said:?}");
+    assert!(said[7].starts_with("9:8 E0202 `cluster.name` is not a valid name: \"A\""), "{said:?}");
     assert_eq!(said.len(), 8);
 }
 
@@ -258,19 +268,19 @@ fn an_unclosed_bracket_is_shown_where_it_opens_and_its_followers_are_not() {
 
 #[test]
 fn unquoted_text_asks_for_quotes() {
-    assert_eq!(line("mode = kops"), ["2:8 E0103 `kops` is not a value | text stands in quotes: \"kops\""]);
-    let version = "2:15 E0103 invalid float | text, a version among it, stands in quotes: \"1.14.10\"";
+    assert_eq!(line("mode = kops"), ["2:8 E0103 `kops` is not a valid TOML value | put strings in quotes: \"kops\""]);
+    let version = "2:15 E0103 invalid float | put strings, including versions, in quotes: \"1.14.10\"";
     assert_eq!(line("version = 1.14.10"), [version]);
-    let space = "2:7 E0103 a space that TOML does not know (U+00A0)";
+    let space = "2:7 E0103 non-ASCII space (U+00A0) is not allowed in TOML";
     assert!(line("mode =\u{a0}\"kops\"")[0].starts_with(space), "{:?}", line("mode =\u{a0}\"kops\""));
     let fence = problems_of("```toml\n[cluster]\n```\n");
-    assert!(fence[0].contains("the fence of a Markdown block") && fence[0].contains("between the fences"), "{fence:?}");
-    let curly = "2:8 E0103 `\u{201c}kops\u{201d}` stands in typographic quotes, as word processors make them";
-    assert_eq!(line("mode = \u{201c}kops\u{201d}"), [format!("{curly} | write plain ones: \"kops\"")]);
-    assert_eq!(line("on = True"), ["2:6 E0103 `True` is not a value | write `true`"]);
+    assert!(fence[0].contains("a Markdown code fence") && fence[0].contains("between the fences"), "{fence:?}");
+    let curly = "2:8 E0103 `\u{201c}kops\u{201d}` uses curly (typographic) quotes, which TOML does not accept";
+    assert_eq!(line("mode = \u{201c}kops\u{201d}"), [format!("{curly} | use straight quotes: \"kops\"")]);
+    assert_eq!(line("on = True"), ["2:6 E0103 `True` is not a valid TOML value | write `true`"]);
     // Words that begin as a value does.
     for word in ["three", "none", "infinite", "x"] {
-        let said = format!("2:6 E0103 `{word}` is not a value | text stands in quotes: \"{word}\"");
+        let said = format!("2:6 E0103 `{word}` is not a valid TOML value | put strings in quotes: \"{word}\"");
         assert_eq!(line(&format!("on = {word}")), [said]);
     }
 }
@@ -291,7 +301,8 @@ fn on_a_small_stack(text: String) -> String {
 
 #[test]
 fn deep_input_is_an_error_and_no_overflow() {
-    let deep = |at: usize| format!("plan.toml:1:{at}: error[E0106]: nested deeper than 64 levels");
+    let deep =
+        |at: usize| format!("plan.toml:1:{at}: error[E0106]: tables and arrays are nested deeper than 64 levels");
     const N: usize = 100_000;
     for (text, said) in [
         (format!("a = {}", "[".repeat(81)), deep(5 + 64)),
@@ -322,7 +333,7 @@ fn what_nests_to_the_limit_on_every_way_at_once_is_dropped_safely() {
 #[test]
 fn more_values_than_the_limit_are_refused() {
     let said = on_a_small_stack(format!("a = [{}]", "1,".repeat(table::MAX_VALUES + 1)));
-    assert!(said.contains("error[E0106]: more than 100000 values"), "{said:.300}");
+    assert!(said.contains("error[E0106]: the input has more than 100000 values"), "{said:.300}");
     assert_eq!(said.matches("E0106").count(), 1);
 }
 

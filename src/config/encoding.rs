@@ -6,8 +6,8 @@ const FORMATS: [(&[u8], &str); 5] = [
     (b"PK\x03\x04", "a zip archive"),
     (b"\x1f\x8b", "a gzip archive"),
     (b"%PDF-", "a PDF"),
-    (b"\x89PNG", "a picture"),
-    (b"\x7fELF", "a program"),
+    (b"\x89PNG", "a PNG image"),
+    (b"\x7fELF", "an executable"),
 ];
 
 /// Bytes that are looked at for what no text has.
@@ -37,12 +37,15 @@ pub fn utf16(bytes: &[u8]) -> Option<String> {
 /// A stray byte in a text is not told here: it has a place of its own.
 pub fn no_text(bytes: &[u8]) -> Option<(String, &'static str)> {
     if let Some((_, what)) = FORMATS.iter().find(|(begin, _)| bytes.starts_with(begin)) {
-        return Some((format!("the file is no text but {what}"), "unpack it, or save what is in it as plain text"));
+        return Some((
+            format!("the file is {what}, not a text file"),
+            "provide a plain text file; if this is an archive, extract it first",
+        ));
     }
     let begin = &bytes[..bytes.len().min(LOOKED_AT)];
     let controls = begin.iter().filter(|byte| **byte < 0x20 && !byte.is_ascii_whitespace()).count();
     let is_binary = controls * 8 > begin.len() || (begin.contains(&0) && std::str::from_utf8(bytes).is_err());
-    is_binary.then(|| ("the file is no text".to_owned(), "give a text file, saved as UTF-8"))
+    is_binary.then(|| ("the file is binary, not text".to_owned(), "provide a UTF-8 text file"))
 }
 
 #[cfg(test)]
@@ -68,7 +71,10 @@ mod tests {
     fn files_of_other_kinds_are_named_and_text_with_a_stray_byte_is_left_to_its_reader() {
         let said = |bytes: &[u8]| no_text(bytes).map(|(what, _)| what);
         assert!(said(b"PK\x03\x04\x14\0\0\0plan.toml").is_some_and(|what| what.contains("a zip archive")));
-        assert!(said(b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\0\0\0\0").is_some_and(|what| what == "the file is no text"));
+        assert!(
+            said(b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\0\0\0\0")
+                .is_some_and(|what| what == "the file is binary, not text")
+        );
         for text in [&b"schema\0 = 1"[..], b"name = \"M\xfcnchen\"", b"a = \"\x1b[1m\"\r\n", b"", b"# 1"] {
             assert_eq!(said(text), None, "{text:?}");
         }

@@ -72,23 +72,23 @@ impl<'a> Item<'a> {
 
     /// Text.
     pub fn string(&self) -> Option<&'a str> {
-        let ValueKind::String(text) = &self.value?.kind else { return self.wrong("text in quotes") };
+        let ValueKind::String(text) = &self.value?.kind else { return self.wrong("a quoted string") };
         Some(text)
     }
 
     /// A name, or a list of one or more, none of them twice.
     pub fn names(&self) -> Option<Vec<&'a str>> {
-        let wanted = "a name in quotes or a list of names";
+        let wanted = "a quoted name or a list of names";
         let ValueKind::Array(_) = &self.value?.kind else {
             return if self.is_string() { self.string().map(|name| vec![name]) } else { self.wrong(wanted) };
         };
         let items = self.items();
         let names: Vec<&str> = items.iter().filter_map(Item::string).collect();
         if names.is_empty() && items.is_empty() {
-            return self.unfit("the list has no name");
+            return self.unfit("the list must contain at least one name");
         }
         if let Some(at) = (1..names.len()).find(|at| names[..*at].contains(&names[*at])) {
-            return self.unfit(&format!("`{}` is there twice", names[at]));
+            return self.unfit(&format!("`{}` is listed twice", names[at]));
         }
         (names.len() == items.len()).then_some(names)
     }
@@ -133,7 +133,7 @@ impl<'a> Item<'a> {
         let Some(number) = number.filter(|number| range.contains(number)) else { return self.wrong_value(&wanted()) };
         let is_plain = matches!(self.value?.kind, ValueKind::Integer(_));
         if is_plain && (1..rare).contains(&number) {
-            let message = format!("`{}` is {number} without a unit, which counts {unit}", self.path);
+            let message = format!("`{}` is {number} without a unit, so it is read as {unit}", self.path);
             let problem = Problem::warning(code::VALUE, message, self.place());
             self.problems.report(problem.help(of.either(number)));
         }
@@ -171,7 +171,7 @@ impl<'a> Item<'a> {
             return self.checked(quantity::percentage(text));
         }
         let Some(number) = number_of(kind) else {
-            return self.wrong("a share: a number in [0, 1] or a percentage such as \"25%\"");
+            return self.wrong("a number from 0 to 1, or a percentage such as \"25%\"");
         };
         self.checked(quantity::fraction(number))
     }
@@ -193,7 +193,7 @@ impl<'a> Item<'a> {
 
     /// A rate a second, from 0 to a billion, to the millionth.
     pub fn rate(&self) -> Option<Rate> {
-        let Some(number) = number_of(&self.value?.kind) else { return self.wrong("a number of times a second") };
+        let Some(number) = number_of(&self.value?.kind) else { return self.wrong("a number (a rate per second)") };
         self.checked(quantity::rate(number))
     }
 
@@ -212,8 +212,8 @@ impl<'a> Item<'a> {
             return Some(text);
         }
         self.report(
-            Problem::error(code::VALUE, format!("`{}` is not a name: \"{text}\"", self.path), self.place()),
-            "a name has at most 63 lower-case letters, digits and `-`, and begins and ends with a letter or digit",
+            Problem::error(code::VALUE, format!("`{}` is not a valid name: \"{text}\"", self.path), self.place()),
+            "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit",
         )
     }
 
@@ -228,8 +228,8 @@ impl<'a> Item<'a> {
         }
         let message = format!("`{}` cannot be \"{}\"", self.path, super::value::shortened(text));
         let help = match nearest(text, names.iter().copied()) {
-            Some(meant) => format!("did you mean \"{meant}\"? Offered: {}", listed(&names)),
-            None => format!("write one of {}", listed(&names)),
+            Some(meant) => format!("did you mean \"{meant}\"? Valid values: {}", listed(&names)),
+            None => format!("valid values: {}", listed(&names)),
         };
         self.report(Problem::error(code::UNKNOWN_CHOICE, message, self.place()), help)
     }
@@ -258,18 +258,18 @@ impl<'a> Item<'a> {
     }
 
     fn uniform(&self) -> Option<Dist> {
-        let wanted = "an array of two durations, the lower one first";
+        let wanted = "an array of two durations, minimum first";
         if !self.value.is_some_and(|value| matches!(value.kind, ValueKind::Array(_))) {
             return self.wrong(wanted);
         }
         let ends = self.items();
         let [low, high] = ends.as_slice() else {
-            return self.unfit(&format!("wanted is {wanted}, found are {}", ends.len()));
+            return self.unfit(&format!("expected {wanted}, but the array's length is {}", ends.len()));
         };
         let (low, high) = (low.span(), high.span());
         let (low, high) = (low?, high?);
         if low > high {
-            return self.unfit("the first duration exceeds the second");
+            return self.unfit("the minimum (first duration) is greater than the maximum (second)");
         }
         Some(Dist::Uniform { low, high })
     }
@@ -291,7 +291,7 @@ impl<'a> Item<'a> {
         reader.finish();
         let (median, p99) = (median?, p99?);
         if p99 < median {
-            return self.unfit("`p99` is below `median`");
+            return self.unfit("`p99` must not be less than `median`");
         }
         Some(Dist::LogNormal { median, p99 })
     }

@@ -45,7 +45,7 @@ impl Override {
                 Some(Override { path, value })
             }
             Err(problem) => {
-                problems.report(problem.help("write a path, `=` and a TOML value, as in --set 'app.web.replicas=3'"));
+                problems.report(problem.help("use the form PATH=VALUE, as in --set 'app.web.replicas=3'"));
                 None
             }
         }
@@ -102,7 +102,10 @@ impl Override {
             let wrong = |message: String| Problem::error(code::OVERRIDE, message, segment.key.place);
             let Value { kind: ValueKind::Array(items), .. } = slot else {
                 if segment.is_index {
-                    return Err(wrong(format!("`[{}]` chooses an element, but here is no array", segment.key.name)));
+                    return Err(wrong(format!(
+                        "cannot use index `[{}]`: the value at this path is not an array",
+                        segment.key.name
+                    )));
                 }
                 return Ok(slot);
             };
@@ -115,13 +118,15 @@ impl Override {
                 let names: Vec<&str> = items.iter().filter_map(name_of).collect();
                 let key = &segment.key.name;
                 let message = match segment.is_index {
-                    true => format!("there is no element [{key}]; the array has {count}, counted from 0"),
-                    false => format!("no element has the name `{key}`"),
+                    true => {
+                        format!("index [{key}] is out of range: the array's length is {count}, and indexes start at 0")
+                    }
+                    false => format!("the array has no element named `{key}`"),
                 };
                 let help = match nearest(key, names.iter().copied()) {
                     Some(meant) => format!("did you mean `{meant}`?"),
-                    None if names.is_empty() => "choose an element by its number, as in `[0]`".to_owned(),
-                    None => format!("elements: {}", listed(&names)),
+                    None if names.is_empty() => "select an element by its index, as in `[0]`".to_owned(),
+                    None => format!("available names: {}", listed(&names)),
                 };
                 return Err(wrong(message).help(help));
             };
@@ -178,27 +183,27 @@ fn path_of(text: &str, id: SourceId) -> Result<(Vec<Segment>, usize), Problem> {
     let mut at = 0;
     loop {
         at += blanks(&text[at..]);
-        let (name, end) = key_at(text, at).ok_or_else(|| wrong(at, "a key is expected here"))?;
+        let (name, end) = key_at(text, at).ok_or_else(|| wrong(at, "expected a key name in the setting's path"))?;
         path.push(Segment { key: Key { name, place: shifted(id, 0, at..end) }, is_index: false });
         at = end + blanks(&text[end..]);
         while text[at..].starts_with('[') {
             let digits = text[at + 1..].bytes().take_while(u8::is_ascii_digit).count();
             let close = at + 1 + digits;
             if digits == 0 || !text[close..].starts_with(']') {
-                return Err(wrong(at, "an element is chosen by its number, as in `[0]`"));
+                return Err(wrong(at, "expected a numeric array index, as in `[0]`"));
             }
             let key = Key { name: text[at + 1..close].to_owned(), place: shifted(id, 0, at..close + 1) };
             path.push(Segment { key, is_index: true });
             at = close + 1 + blanks(&text[close + 1..]);
         }
         if path.len() > MAX_SEGMENTS {
-            return Err(wrong(at, "the path is longer than 32 steps"));
+            return Err(wrong(at, "the setting's path has more than 32 segments"));
         }
         match text[at..].bytes().next() {
             Some(b'=') => return Ok((path, at + 1)),
             Some(b'.') => at += 1,
-            Some(_) => return Err(wrong(at, "`.` or `=` is expected here")),
-            None => return Err(wrong(at, "`=` and a value are missing")),
+            Some(_) => return Err(wrong(at, "expected `.` or `=` after the key name")),
+            None => return Err(wrong(at, "expected `=` and a value after the setting's path")),
         }
     }
 }
@@ -331,26 +336,29 @@ mod tests {
     #[test]
     fn what_is_wrong_is_shown_within_the_argument() {
         for (argument, said) in [
-            ("app.web.mode=drain it", "--set #1:1:14: error[E0103]: `drain it` is not a value"),
-            ("app.web.mode=drain it", "help: text stands in quotes: \"drain it\""),
-            ("app.web.replicas", "--set #1:1:17: error[E0107]: `=` and a value are missing"),
+            ("app.web.mode=drain it", "--set #1:1:14: error[E0103]: `drain it` is not a valid TOML value"),
+            ("app.web.mode=drain it", "help: put strings in quotes: \"drain it\""),
+            ("app.web.replicas", "--set #1:1:17: error[E0107]: expected `=` and a value"),
             ("app.web.replicas=", "--set #1:1:18: error[E0103]: a value is missing"),
-            ("=3", "--set #1:1:1: error[E0107]: a key is expected here"),
-            ("app..x=3", "--set #1:1:5: error[E0107]: a key is expected here"),
-            ("app x=3", "--set #1:1:5: error[E0107]: `.` or `=` is expected here"),
-            ("node_pool[x]=3", "--set #1:1:10: error[E0107]: an element is chosen by its number"),
-            ("node_pool[2].count=3", "--set #1:1:10: error[E0107]: there is no element [2]; the array has 2"),
-            ("node_pool.worker.count=3", "--set #1:1:11: error[E0107]: no element has the name `worker`"),
+            ("=3", "--set #1:1:1: error[E0107]: expected a key name"),
+            ("app..x=3", "--set #1:1:5: error[E0107]: expected a key name"),
+            ("app x=3", "--set #1:1:5: error[E0107]: expected `.` or `=`"),
+            ("node_pool[x]=3", "--set #1:1:10: error[E0107]: expected a numeric array index"),
+            ("node_pool[2].count=3", "--set #1:1:10: error[E0107]: index [2] is out of range: the array's length is 2"),
+            ("node_pool.worker.count=3", "--set #1:1:11: error[E0107]: the array has no element named `worker`"),
             ("node_pool.worker.count=3", "help: did you mean `workers`?"),
-            ("cluster[0].x=3", "--set #1:1:8: error[E0107]: `[0]` chooses an element, but here is no array"),
+            (
+                "cluster[0].x=3",
+                "--set #1:1:8: error[E0107]: cannot use index `[0]`: the value at this path is not an array",
+            ),
             ("a=nan", "--set #1:1:3: error[E0105]: `nan` is not accepted"),
-            ("a=1\nb=2", "--set #1:2:3: error[E0107]: more than one value"),
+            ("a=1\nb=2", "--set #1:2:3: error[E0107]: the argument sets more than one value"),
         ] {
             let rendered = set(&[argument]).expect_err(argument);
             assert!(rendered.contains(said), "{argument}: {rendered}");
         }
         let long = format!("{}a=1", "a.".repeat(100));
-        assert!(set(&[&long]).expect_err("too long").contains("longer than 32 steps"));
+        assert!(set(&[&long]).expect_err("too long").contains("more than 32 segments"));
     }
 
     #[test]

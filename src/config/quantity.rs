@@ -20,23 +20,23 @@ pub fn span(text: &str) -> Result<Span, String> {
         return Ok(Span::ZERO);
     }
     if trimmed.starts_with('-') {
-        return Err(format!("`{shown}` is negative; a duration is at least \"0s\""));
+        return Err(format!("`{shown}` is negative; a duration must be at least \"0s\""));
     }
     if !trimmed.is_empty() && trimmed.bytes().all(|b| b.is_ascii_digit() || b == b'.') {
         return Err(format!("`{shown}` has no unit; write \"{shown}s\" for seconds"));
     }
     if parted_digits(trimmed) {
-        return Err(format!("`{shown}` has a space within a number"));
+        return Err(format!("`{shown}` has a space inside a number"));
     }
     let parsed = humantime::parse_duration(trimmed).map_err(|error| reworded(&shown, &error))?;
     if calendar_unit(trimmed) {
         return Err(format!(
-            "`{shown}`: months and years differ in length; write it in days, \"30d\", or `m` for minutes"
+            "`{shown}`: months and years are not supported; use days, as in \"30d\", or `m` for minutes"
         ));
     }
     match u64::try_from(parsed.as_nanos()) {
         Ok(nanos) if Span::nanos(nanos) <= LONGEST => Ok(Span::nanos(nanos)),
-        Ok(_) | Err(_) => Err(format!("`{shown}` is longer than 100 years")),
+        Ok(_) | Err(_) => Err(format!("`{shown}` exceeds the maximum duration of 100 years")),
     }
 }
 
@@ -60,13 +60,13 @@ fn calendar_unit(text: &str) -> bool {
 fn reworded(shown: &str, error: &humantime::DurationError) -> String {
     match error {
         humantime::DurationError::UnknownUnit { unit, value, .. } if unit.is_empty() => {
-            format!("`{shown}` lacks a unit after {value}; write \"{value}s\" for seconds")
+            format!("`{shown}` has no unit after {value}; write \"{value}s\" for seconds")
         }
         humantime::DurationError::UnknownUnit { unit, .. } => {
-            format!("`{shown}`: no unit of time is called `{unit}`; use ns, us, ms, s, m, h or d")
+            format!("`{shown}`: unknown time unit `{unit}`; use ns, us, ms, s, m, h or d")
         }
         humantime::DurationError::NumberOverflow => {
-            format!("`{shown}` is too large, or finer than a nanosecond")
+            format!("duration `{shown}` is too large, or more precise than a nanosecond")
         }
         humantime::DurationError::InvalidCharacter(_)
         | humantime::DurationError::NumberExpected(_)
@@ -82,7 +82,8 @@ fn reworded(shown: &str, error: &humantime::DurationError) -> String {
 /// With what is wrong and how to write it.
 pub fn percentage(text: &str) -> Result<Ratio, String> {
     let shown = super::value::shortened(text);
-    let wrong = || format!("`{shown}` is not a share; write a percentage such as \"25%\" or a number from 0 to 1");
+    let wrong =
+        || format!("`{shown}` is not a percentage; write one such as \"25%\", or an unquoted number from 0 to 1");
     let number = text.trim().strip_suffix('%').ok_or_else(wrong)?;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
     let digits = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
@@ -92,13 +93,13 @@ pub fn percentage(text: &str) -> Result<Ratio, String> {
     // Four places of a percent are parts per million.
     let fraction = fraction.trim_end_matches('0');
     if fraction.len() > 4 {
-        return Err(format!("`{shown}` is finer than a millionth"));
+        return Err(format!("`{shown}` has more than four decimal places"));
     }
     let whole: u32 = whole.parse().unwrap_or(u32::MAX);
     let ppm = format!("{fraction:0<4}").parse::<u32>().map_err(|_| wrong())?;
     match whole.checked_mul(10_000).and_then(|part| part.checked_add(ppm)) {
         Some(all) if all <= Ratio::ONE.ppm() => Ok(Ratio::from_ppm(all)),
-        Some(_) | None => Err(format!("`{shown}` is more than all; a share is at most \"100%\"")),
+        Some(_) | None => Err(format!("`{shown}` exceeds the maximum of \"100%\"")),
     }
 }
 
@@ -108,7 +109,7 @@ pub fn percentage(text: &str) -> Result<Ratio, String> {
 /// When it lies outside.
 pub fn fraction(number: f64) -> Result<Ratio, String> {
     if !(0.0..=1.0).contains(&number) {
-        return Err(format!("`{number}` is not a share: it must lie in [0, 1], or be a percentage such as \"25%\""));
+        return Err(format!("`{number}` is out of range; write a number in [0, 1], or a percentage such as \"25%\""));
     }
     Ok(Ratio::from_ppm((number * 1e6 + 0.5) as u32))
 }
@@ -126,7 +127,7 @@ pub fn whole_percentage(text: &str) -> Result<IntOrPercent, String> {
     }
     match number.parse::<u32>() {
         Ok(percent) if percent <= 100 => Ok(IntOrPercent::Percent(percent)),
-        Ok(_) | Err(_) => Err(format!("`{shown}` is more than \"100%\"")),
+        Ok(_) | Err(_) => Err(format!("`{shown}` exceeds the maximum of \"100%\"")),
     }
 }
 
@@ -136,7 +137,7 @@ pub fn whole_percentage(text: &str) -> Result<IntOrPercent, String> {
 /// When it lies outside.
 pub fn rate(per_second: f64) -> Result<Rate, String> {
     if !(0.0..=HIGHEST_RATE.as_f64()).contains(&per_second) {
-        return Err(format!("`{per_second}` is out of range: a rate lies in 0 to 1000000000 a second"));
+        return Err(format!("`{per_second}` is out of range: a rate must be from 0 to 1000000000 per second"));
     }
     Ok(Rate::from_micros((per_second * 1e6 + 0.5) as u64))
 }
@@ -187,21 +188,21 @@ mod tests {
         for (text, reason) in [
             ("10", "write \"10s\""),
             ("1.5", "write \"1.5s\""),
-            ("1h30", "lacks a unit after 30; write \"30s\""),
-            ("10 parsecs", "no unit of time is called `parsecs`"),
-            ("1e30s", "no unit of time is called `e`"),
+            ("1h30", "has no unit after 30; write \"30s\""),
+            ("10 parsecs", "unknown time unit `parsecs`"),
+            ("1e30s", "unknown time unit `e`"),
             ("-5s", "is negative"),
-            ("0.5ns", "finer than a nanosecond"),
-            ("36501d", "longer than 100 years"),
-            ("18446744073709551615s", "longer than 100 years"),
+            ("0.5ns", "more precise than a nanosecond"),
+            ("36501d", "maximum duration of 100 years"),
+            ("18446744073709551615s", "maximum duration of 100 years"),
             ("99999999999999999999s", "too large"),
             ("18446744073709551615s 18446744073709551615s", "too large"),
             ("nan", "not a duration"),
             ("", "not a duration"),
             ("s", "not a duration"),
-            ("1 0s", "space within a number"),
+            ("1 0s", "space inside a number"),
             ("5M", "`m` for minutes"),
-            ("2 years", "months and years differ"),
+            ("2 years", "months and years are not supported"),
         ] {
             let said = span(text).expect_err(text);
             assert!(said.contains(reason), "{text}: {said}");

@@ -41,7 +41,7 @@ const SUGGESTED: usize = 50;
 /// "
 /// );
 /// ```
-#[must_use = "ask it for every key, then call `finish`"]
+#[must_use = "read every key, then call `finish` to report unknown keys"]
 pub struct Reader<'a> {
     table: &'a Table,
     path: String,
@@ -97,10 +97,10 @@ impl<'a> Reader<'a> {
             }
             [_] => given.pop(),
             [(first, item), (second, other), ..] => {
-                let message = format!("`{first}` and `{second}` exclude each other in {}", self.described());
+                let message = format!("`{first}` and `{second}` are mutually exclusive in {}", self.described());
                 let problem = Problem::error(code::VALUE, message, other.place());
-                let help = format!("keep one of {}", listed(keys));
-                self.problems.misread(problem.label(item.place(), "the other one").help(help));
+                let help = format!("keep only one of {}", listed(keys));
+                self.problems.misread(problem.label(item.place(), "conflicts with this value").help(help));
                 given.truncate(1);
                 given.pop()
             }
@@ -192,7 +192,7 @@ impl<'a> Reader<'a> {
     fn suggestion(&self, meant: Option<&str>) -> String {
         match meant {
             Some(meant) => format!("did you mean `{meant}`?"),
-            None if self.known.is_empty() => "no key is known here".to_owned(),
+            None if self.known.is_empty() => "this table accepts no keys".to_owned(),
             None => format!("known keys: {}", self.known.join(", ")),
         }
     }
@@ -210,7 +210,11 @@ impl<'a> Reader<'a> {
 impl Drop for Reader<'_> {
     fn drop(&mut self) {
         // Otherwise an unknown key would pass in silence. A mistake of ours, never of the input's.
-        debug_assert!(self.finished || std::thread::panicking(), "`{}` was read but not finished", self.path);
+        debug_assert!(
+            self.finished || std::thread::panicking(),
+            "table `{}` was read without a call to `Reader::finish`",
+            self.path
+        );
     }
 }
 

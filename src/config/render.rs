@@ -54,7 +54,7 @@ fn rendered(sources: &Sources, problems: &Diagnostics, all: &[Alike], width: usi
     }
     let more = all.len().saturating_sub(SHOWN) + problems.left_out();
     if more > 0 {
-        let _ = writeln!(text, "\nand {more} more");
+        let _ = writeln!(text, "\nand {more} more problem(s) not shown");
     }
     text
 }
@@ -98,7 +98,7 @@ fn push_others(text: &mut String, sources: &Sources, also: &[Place]) {
         more => format!(" and {more} more"),
     };
     let word = if also.len() == 1 { "line" } else { "lines" };
-    push_wrapped(text, "  ", &format!("the same in {word} {}{more}", lines.join(", ")), WIDTH - 4);
+    push_wrapped(text, "  ", &format!("also on {word} {}{more}", lines.join(", ")), WIDTH - 4);
 }
 
 fn same_source(a: Place, b: Place) -> bool {
@@ -302,7 +302,7 @@ mod tests {
         }
         let said = render(&Sources::new(), &problems);
         assert!(said.contains("problem 49") && !said.contains("problem 50"));
-        assert!(said.ends_with("\nand 3 more\n"));
+        assert!(said.ends_with("\nand 3 more problem(s) not shown\n"));
     }
 
     #[test]

@@ -48,7 +48,7 @@ impl Resource {
     /// The two things that a small plain number may mean, each written so that it is clear.
     pub fn either(self, number: u64) -> String {
         match self {
-            Resource::Cpu => format!("write \"{number}\" for whole cores, \"{number}m\" for thousandths of one"),
+            Resource::Cpu => format!("write \"{number}\" for whole cores, or \"{number}m\" for millicores"),
             Resource::Memory => format!("write \"{number}Gi\" or \"{number}Mi\""),
         }
     }

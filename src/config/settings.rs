@@ -153,13 +153,13 @@ impl Kind {
             }
             Kind::IntOrPercent => "a count, or a whole percentage such as \"25%\"".to_owned(),
             Kind::Bool => "true or false".to_owned(),
-            Kind::Text => "text".to_owned(),
+            Kind::Text => "a string".to_owned(),
             Kind::Names => "a name, or a list of names such as [\"a\", \"b\"]".to_owned(),
             Kind::Choice(names) => {
                 format!("one of {}", names.iter().map(|name| format!("\"{name}\"")).collect::<Vec<_>>().join(", "))
             }
-            Kind::Ratio => "a share: a percentage such as \"25%\", or a number in [0, 1]".to_owned(),
-            Kind::Rate => "a rate in times a second, from 0 to 1000000000".to_owned(),
+            Kind::Ratio => "a percentage such as \"25%\", or a number from 0 to 1".to_owned(),
+            Kind::Rate => "a rate per second, from 0 to 1000000000".to_owned(),
             Kind::Dist => "a duration, or a distribution such as { uniform = [\"1s\", \"2s\"] }".to_owned(),
         }
     }
@@ -208,7 +208,7 @@ impl Setting {
         let mut reader = Reader::new(&table, &problems);
         let read = self.kind.read(&reader.optional(self.key));
         reader.abandon();
-        debug_assert!(read.is_some(), "the default of `{}` is wrong: {:?}", self.key, problems.sorted());
+        debug_assert!(read.is_some(), "the default of setting `{}` is invalid: {:?}", self.key, problems.sorted());
         Field { read: read.unwrap_or_else(|| self.kind.nothing()), text: self.default.to_owned(), given: None }
     }
 }
@@ -229,7 +229,7 @@ impl Entry {
         };
         // A version's dot may stand in a name: `kops-1.15`.
         if !self.name.split('.').all(quantity::is_label) {
-            mistakes.push(format!("`{}` is no name", self.name));
+            mistakes.push(format!("`{}` is not a valid name", self.name));
         }
         if self.about.is_empty() || self.sources.is_empty() {
             mistakes.push(format!("`{}` lacks a description or its sources", self.name));
@@ -237,20 +237,20 @@ impl Entry {
         for (index, setting) in self.settings.iter().enumerate() {
             let mut wrong = |what: &str| mistakes.push(format!("`{}.{}`: {what}", self.name, setting.key));
             if !snake(setting.key) {
-                wrong("the key is not in snake case");
+                wrong("the key is not in snake_case");
             }
             if self.settings[..index].iter().any(|other| other.key == setting.key) {
-                wrong("declared twice");
+                wrong("the setting is declared twice");
             }
             if setting.about.is_empty() || setting.source.is_empty() {
-                wrong("lacks a description or a source");
+                wrong("the setting lacks a description or a source");
             }
             let (table, problems) = setting.default_table();
             let mut reader = Reader::new(&table, &problems);
             let _ = setting.kind.read(&reader.required(setting.key));
             reader.finish();
             for problem in problems.sorted() {
-                wrong(&format!("its default: {}", problem.message));
+                wrong(&format!("invalid default: {}", problem.message));
             }
         }
         mistakes
@@ -268,7 +268,7 @@ macro_rules! lookups {
             if let Some(Read::$kind($value)) = self.field(key).map(|field| &field.read) {
                 return $give;
             }
-            debug_assert!(false, "`{}` declares no `{key}` of this kind", self.entry.name);
+            debug_assert!(false, "`{}` declares no setting `{key}` of the requested type", self.entry.name);
             $fallback
         }
     )+};
@@ -388,12 +388,17 @@ pub(super) mod tests {
     #[test]
     fn a_record_with_mistakes_is_told_all_of_them() {
         let said = UNSOUND.mistakes().join("\n");
-        for wanted in
-            ["is no name", "lacks a description", "from 1s to 9s", "declared twice", "snake case", "cannot be \"b\""]
-        {
+        for wanted in [
+            "is not a valid name",
+            "lacks a description",
+            "from 1s to 9s",
+            "declared twice",
+            "snake_case",
+            "cannot be \"b\"",
+        ] {
             assert!(said.contains(wanted), "{wanted} in:\n{said}");
         }
-        assert!(said.contains("`Un sound.share`: its default:"), "{said}");
+        assert!(said.contains("`Un sound.share`: invalid default:"), "{said}");
     }
 
     #[test]
@@ -419,7 +424,7 @@ pub(super) mod tests {
 
     #[test]
     #[cfg(debug_assertions)]
-    #[should_panic(expected = "declares no `bach`")]
+    #[should_panic(expected = "declares no setting `bach`")]
     fn asking_for_an_undeclared_key_is_a_mistake_in_the_program() {
         SOUND.defaults().count("bach");
     }

@@ -123,7 +123,9 @@ impl Sources {
                 let message = format!("byte {at} of the file (0x{:02x}) is not valid UTF-8", bytes[at]);
                 let start = at - marked.min(at);
                 let span = TextSpan::new(start, start + '\u{fffd}'.len_utf8());
-                problems.report(Problem::error(code::ENCODING, message, Place::At(id, span)).help("save it as UTF-8"));
+                problems.report(
+                    Problem::error(code::ENCODING, message, Place::At(id, span)).help("save the file as UTF-8"),
+                );
                 None
             }
         }
@@ -186,7 +188,7 @@ mod tests {
     #[test]
     fn a_file_of_another_kind_is_no_scenario_with_mistakes() {
         let said = complaint(b"PK\x03\x04\x14\0\0\0\0\0plan.toml");
-        assert!(said.starts_with("plan.toml:1:1: error[E0102]: the file is no text but a zip archive"), "{said}");
+        assert!(said.starts_with("plan.toml:1:1: error[E0102]: the file is a zip archive, not a text file"), "{said}");
     }
 
     #[test]

@@ -145,11 +145,12 @@ impl Found {
         let near = written.chars().chain(text[self.range.start..].chars().next());
         if let Some(space) = near.into_iter().find(|c| c.is_whitespace() && !c.is_ascii()) {
             self.damage = !self.message.starts_with("string values must be quoted");
-            self.message = format!("a space that TOML does not know (U+{:04X})", space as u32);
-            self.help = Some("web pages and word processors have it: put a plain space in its place".to_owned());
+            self.message = format!("non-ASCII space (U+{:04X}) is not allowed in TOML", space as u32);
+            self.help =
+                Some("replace it with a plain space; it may have been pasted from a web page or document".to_owned());
         } else if line.starts_with("```") || line.starts_with("~~~") {
-            self.message = "the fence of a Markdown block is no TOML".to_owned();
-            self.help = Some("copy only what stands between the fences".to_owned());
+            self.message = "a Markdown code fence is not valid TOML".to_owned();
+            self.help = Some("keep only the text between the fences".to_owned());
         } else if self.message.starts_with("string values must be quoted") {
             self.damage = false;
             if written.is_empty() {
@@ -165,14 +166,15 @@ impl Found {
             self.damage = false;
             self.code = code::DUPLICATE;
             let kind = self.message.split(' ').nth(5).unwrap_or("another type");
-            self.message = format!("`{}` is no table: it was given a value of type {kind}", shortened(written));
+            self.message =
+                format!("`{}` cannot be used as a table: it already has a value of type {kind}", shortened(written));
         } else if self.message.starts_with("invalid ") && is_word(written) {
             // The parser goes by the first letter: `three` begins as `true` does, `none` as `nan`.
             self.damage = false;
             self.word_value(written);
         } else if self.message.starts_with("invalid float") || self.message.starts_with("invalid integer") {
             self.damage = false;
-            self.help = Some("text, a version among it, stands in quotes: \"1.14.10\"".to_owned());
+            self.help = Some("put strings, including versions, in quotes: \"1.14.10\"".to_owned());
         } else if self.message.starts_with("unclosed array") || self.message.starts_with("unclosed inline table") {
             if let Some(open) = open {
                 let bracket = &text[open..open + 1];
@@ -183,13 +185,13 @@ impl Found {
         } else if self.message.starts_with("invalid ") && self.message.contains("string, ") {
             self.word_string(text);
         } else if written.contains('\u{feff}') || text[self.range.start..].starts_with('\u{feff}') {
-            self.message = "a byte order mark within the text".to_owned();
-            self.help = Some("remove it; it may only be the first character of a file".to_owned());
+            self.message = "unexpected byte order mark (U+FEFF)".to_owned();
+            self.help = Some("remove the byte order mark; it is allowed only at the start of a file".to_owned());
         } else if self.message.starts_with("key with no value") {
             if text[self.range.start..].trim_start_matches([' ', '\t']).starts_with(':')
                 || text[..self.range.start].trim_end().ends_with(':')
             {
-                self.help = Some("TOML gives values with `=`, not `:`".to_owned());
+                self.help = Some("TOML assigns values with `=`, not `:`".to_owned());
             }
         } else if self.message.contains("carriage return") {
             if text[..self.range.start].ends_with('\r') {
@@ -204,17 +206,17 @@ impl Found {
         let plain = written.trim_matches(TYPOGRAPHIC);
         let shown = shortened(written);
         if plain.len() < written.len() {
-            self.message = format!("`{shown}` stands in typographic quotes, as word processors make them");
-            self.help = Some(format!("write plain ones: {}", quoted(&shortened(plain))));
+            self.message = format!("`{shown}` uses curly (typographic) quotes, which TOML does not accept");
+            self.help = Some(format!("use straight quotes: {}", quoted(&shortened(plain))));
             return;
         }
-        self.message = format!("`{shown}` is not a value");
+        self.message = format!("`{shown}` is not a valid TOML value");
         self.help = Some(match written.to_ascii_lowercase().as_str() {
-            "yes" | "on" => format!("write `true`, or {} for text", quoted(&shown)),
-            "no" | "off" => format!("write `false`, or {} for text", quoted(&shown)),
+            "yes" | "on" => format!("write `true`, or {} for a string", quoted(&shown)),
+            "no" | "off" => format!("write `false`, or {} for a string", quoted(&shown)),
             _ => match nearest(written, ["true", "false"]) {
                 Some(meant) => format!("write `{meant}`"),
-                None => format!("text stands in quotes: {}", quoted(&shown)),
+                None => format!("put strings in quotes: {}", quoted(&shown)),
             },
         });
     }
@@ -226,14 +228,14 @@ impl Found {
         let stray = rest.chars().next().is_some_and(|c| c.is_control() && c != '\n' && c != '\r');
         let mark = self.message.split_once("string, expected ").map_or("", |(_, mark)| mark.trim_matches('`'));
         if stray {
-            self.message = "a control character within text".to_owned();
-            self.help = Some("write it as an escape, such as \"\\u001b\"".to_owned());
+            self.message = "control character in a string".to_owned();
+            self.help = Some("write the character as an escape sequence, such as \"\\u001b\"".to_owned());
         } else if !matches!(mark, "\"" | "'") {
             // The parser says it well enough.
         } else if self.damage {
-            self.message = format!("text is never closed: `{}` is missing", mark.repeat(3));
+            self.message = format!("unterminated string: the closing `{}` is missing", mark.repeat(3));
         } else if recent(before).contains(mark) {
-            self.message = format!("text is never closed: `{mark}` is missing");
+            self.message = format!("unterminated string: the closing `{mark}` is missing");
         } else {
             self.message = "a value is missing".to_owned();
         }

@@ -58,8 +58,9 @@ pub(super) fn parse_value(sources: &Sources, id: SourceId, offset: usize, proble
     let mut table = convert.table(parsed.into_inner(), Place::Nowhere, 1);
     let (_, value) = table.entries.pop()?;
     if !table.entries.is_empty() {
-        let help = "give each override an argument of its own";
-        problems.report(Problem::error(code::OVERRIDE, "more than one value", value.place).help(help));
+        let help = "use a separate --set for each value";
+        problems
+            .report(Problem::error(code::OVERRIDE, "the argument sets more than one value", value.place).help(help));
         return None;
     }
     Some(value).filter(|value| value.kind != ValueKind::Invalid)
@@ -68,7 +69,7 @@ pub(super) fn parse_value(sources: &Sources, id: SourceId, offset: usize, proble
 fn report_depth(text: &str, id: SourceId, offset: isize, problems: &Diagnostics) -> bool {
     let Some(at) = nesting::too_deep(text) else { return false };
     let place = shifted(id, offset, at..at + 1);
-    let message = format!("nested deeper than {} levels", nesting::MAX_DEPTH);
+    let message = format!("tables and arrays are nested deeper than {} levels", nesting::MAX_DEPTH);
     problems.note_damage(id, 0);
     problems.report(Problem::error(code::TOO_MUCH, message, place));
     true
@@ -126,11 +127,19 @@ impl Convert<'_> {
         self.left -= 1;
         let kind = if self.left == 0 {
             self.problems.note_damage(self.id, 0);
-            self.refuse(code::TOO_MUCH, format!("more than {MAX_VALUES} values"), place)
+            self.refuse(
+                code::TOO_MUCH,
+                format!("the input has more than {MAX_VALUES} values, the limit for a scenario"),
+                place,
+            )
         } else if depth > 2 * nesting::MAX_DEPTH {
             // Kept from overflowing the stack even where recovery from an error nests otherwise than counted.
             self.problems.note_damage(self.id, 0);
-            self.refuse(code::TOO_MUCH, format!("nested deeper than {} levels", nesting::MAX_DEPTH), place)
+            self.refuse(
+                code::TOO_MUCH,
+                format!("tables and arrays are nested deeper than {} levels", nesting::MAX_DEPTH),
+                place,
+            )
         } else {
             match parsed.into_inner() {
                 // Elements may have been swallowed or lost.
@@ -157,7 +166,7 @@ impl Convert<'_> {
         match i64::from_str_radix(digits, radix) {
             Ok(number) => ValueKind::Integer(number),
             Err(_) => {
-                let message = format!("`{}` does not fit: integers have 64 bits", shortened(digits));
+                let message = format!("`{}` does not fit in a 64-bit integer", shortened(digits));
                 self.refuse(code::NUMBER, message, place)
             }
         }
@@ -168,7 +177,7 @@ impl Convert<'_> {
             Ok(number) if number.is_finite() => ValueKind::Float(if number == 0.0 { 0.0 } else { number }),
             Ok(_) | Err(_) => {
                 let message = match digits.bytes().any(|b| b.is_ascii_digit()) {
-                    true => format!("`{}` is too large for a number", shortened(digits)),
+                    true => format!("`{}` is too large for a floating-point number", shortened(digits)),
                     false => format!("`{}` is not accepted: numbers must be finite", shortened(digits)),
                 };
                 self.refuse(code::NUMBER, message, place)

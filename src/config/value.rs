@@ -61,7 +61,7 @@ impl Value {
             ValueKind::Datetime(text) => format!("the date {text}"),
             ValueKind::Array(_) => "an array".to_owned(),
             ValueKind::Table(_) => "a table".to_owned(),
-            ValueKind::Invalid => "nothing that can be read".to_owned(),
+            ValueKind::Invalid => "an invalid value".to_owned(),
         }
     }
 }
