@@ -16,9 +16,13 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<&'static Remov
             None => {
                 let help = match nearest(name, REMOVED_APIS.iter().map(|api| api.name)) {
                     Some(meant) => format!("did you mean \"{meant}\"?"),
-                    None => "it is named as \"extensions/v1beta1/Ingress\" is; versions that are still served need not be listed".to_owned(),
+                    None => {
+                        "use the form \"extensions/v1beta1/Ingress\", and list only API versions that Kubernetes has \
+                         removed"
+                            .to_owned()
+                    }
                 };
-                let message = format!("no version of Kubernetes has removed \"{name}\"");
+                let message = format!("`uses_apis` lists \"{name}\", which is not a known removed API version");
                 lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
             }
         }
@@ -36,13 +40,17 @@ pub(super) fn warn(app: &ReadApp<'_>, (from, to): (Version, Version), problems: 
         let (before, after) = (!from.at_least(1, api.minor), to.at_least(1, api.minor));
         let message = match (before, after) {
             (true, true) => format!(
-                "`{}` reads {}, which 1.{} serves no more: its pods run on, and those that start then never get ready",
+                "workload `{}` uses {}, which is removed in Kubernetes 1.{}: running pods keep working, but pods \
+                 that start after the upgrade never become Ready",
                 app.spec.name, api.name, api.minor
             ),
-            (false, _) => format!("`{}` reads {}, which is gone since 1.{}", app.spec.name, api.name, api.minor),
+            (false, _) => format!(
+                "workload `{}` uses {}, which was already removed in Kubernetes 1.{}",
+                app.spec.name, api.name, api.minor
+            ),
             (true, false) => continue,
         };
-        let help = format!("move it to {} before the upgrade", api.instead);
+        let help = format!("migrate the workload to {} before the upgrade", api.instead);
         problems.report(Problem::warning(code::VALUE, message, app.place).help(help));
     }
 }

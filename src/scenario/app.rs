@@ -57,9 +57,8 @@ pub(super) fn read<'a>(
     let mut apps = Vec::new();
     for (key, value) in item.entries() {
         if !is_label(&key.name) {
-            let help =
-                "a name has at most 63 lower-case letters, digits and `-`, and begins and ends with a letter or digit";
-            let message = format!("an app cannot be called \"{}\"", key.name);
+            let help = "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit";
+            let message = format!("invalid workload name \"{}\"", key.name);
             lower.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
         }
         if let Some(reader) = value.table() {
@@ -77,7 +76,7 @@ fn metrics(lower: &Lower<'_>, apps: &mut [ReadApp<'_>]) {
         let Some((name, place)) = &app.metrics else { continue };
         let found = names.iter().position(|known| known == name).map(AppId::from_index);
         if found.is_none() {
-            let message = format!("`{}.hpa.metrics`: there is no app `{name}`", app.header);
+            let message = format!("`{}.hpa.metrics`: there is no workload `{name}`", app.header);
             lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, *place));
         }
         app.spec.hpa = app.spec.hpa.map(|hpa| HpaSpec { metrics: found, ..hpa });
@@ -99,12 +98,12 @@ fn hpa_of(
     let Some(reader) = item.table_or(NONE) else { return (None, None) };
     let fields = Fields::whole(&HPA, reader);
     let values = &fields.values;
-    lower.page.line(&format!("# {header}.hpa: {NONE_SOURCE}; kubernetes pkg/apis/autoscaling/v2 where not given"));
+    lower.page.line(&format!("# {header}.hpa: omitted keys use the defaults of kubernetes pkg/apis/autoscaling/v2"));
     let texts: Vec<String> = fields.lines().iter().map(|line| without_comment(line).trim_end().to_owned()).collect();
     lower.page.line(&format!("hpa = {{ {} }}", texts.join(", ")));
     let (min, max) = (values.count("min") as u32, values.count("max") as u32);
     if min > max {
-        let message = format!("`{header}.hpa`: min of {min} is above max of {max}");
+        let message = format!("`{header}.hpa`: `min` ({min}) must not be greater than `max` ({max})");
         lower.problems.report(Problem::error(code::VALUE, message, item.place()));
     }
     // Requests a second that use the wanted share of the pod's CPU.
@@ -113,7 +112,10 @@ fn hpa_of(
     let by_cpu = Rate::from_micros(u64::try_from(by_cpu).unwrap_or(u64::MAX));
     let target = fields.optional("target").map_or(by_cpu, |values| values.rate("target"));
     if target == Rate::ZERO {
-        let message = format!("`{header}.hpa` aims at no request a second: every load is too much");
+        let message = format!(
+            "`{header}.hpa`: the scaling target is 0 requests per second per pod; set `target`, or both `target_cpu` \
+             and the workload's `cpu`, above 0"
+        );
         lower.problems.report(Problem::error(code::VALUE, message, item.place()));
     }
     let metrics = fields.optional("metrics").map(|values| values.text("metrics").to_owned());
@@ -197,7 +199,9 @@ fn probe_of(lower: &mut Lower<'_>, header: &str, name: &str, item: &Item<'_>) ->
     }
     let fields = item.table_or(NONE).map_or_else(|| Fields::defaults(&PROBE), |reader| Fields::whole(&PROBE, reader));
     let values = &fields.values;
-    lower.page.line(&format!("# {header}.{name}: kubernetes pkg/apis/core/v1/defaults.go where not given"));
+    lower
+        .page
+        .line(&format!("# {header}.{name}: omitted keys use the defaults of kubernetes pkg/apis/core/v1/defaults.go"));
     let texts: Vec<String> = fields.lines().iter().map(|line| without_comment(line)).collect();
     lower.page.line(&format!("{name} = {{ {} }}", texts.join(", ")));
     Some(ProbeSpec {
@@ -242,7 +246,10 @@ fn volume_of(lower: &mut Lower<'_>, header: &str, kind: WorkloadKind, item: &Ite
     let texts: Vec<String> = fields.lines().iter().map(|line| without_comment(line)).collect();
     lower.page.line(&format!("volume = {{ {} }}", texts.join(", ")));
     if matches!(kind, WorkloadKind::DaemonSet { .. }) {
-        let message = format!("`{header}.volume`: a DaemonSet has no claims of its own, and one volume is on one node");
+        let message = format!(
+            "`{header}.volume`: a DaemonSet cannot have a volume, because its pods on different nodes cannot share a \
+             ReadWriteOnce volume"
+        );
         lower.problems.report(Problem::error(code::VALUE, message, item.place()));
     }
     let on_node = fields.values.choice("binds") == "node";
@@ -252,14 +259,14 @@ fn volume_of(lower: &mut Lower<'_>, header: &str, kind: WorkloadKind, item: &Ite
 fn balancer_of(lower: &mut Lower<'_>, header: &str, fields: &Fields, item: &Item<'_>) -> Option<ServiceBalancerSpec> {
     if fields.values.choice("service") != "LoadBalancer" {
         if item.is_given() {
-            let message = format!("`{header}.load_balancer` has no effect: the service is of type ClusterIP");
-            let help = "set `service = \"LoadBalancer\"`, or leave it out";
+            let message = format!("`{header}.load_balancer` has no effect: the Service is of type ClusterIP");
+            let help = "set `service = \"LoadBalancer\"`, or remove `load_balancer`";
             lower.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
         }
         return None;
     }
     let chosen = SERVICE_BALANCERS.read_or(item, lower.cloud.map(|cloud| cloud.balancer(is_local(item))));
-    lower.chose("load balancers of Services", &chosen);
+    lower.chose("load balancers for Services", &chosen);
     lower.page.table(&format!("[{header}.load_balancer]"), &chosen.lines());
     let values = &chosen.fields.values;
     Some(ServiceBalancerSpec {
@@ -326,7 +333,7 @@ fn rollout_of(
 ) -> RolloutSpec {
     if keeper != Keeper::Controller {
         if item.is_given() {
-            let message = format!("`{header}.rollout`: bare pods and those of a Job have no rollout");
+            let message = format!("`{header}.rollout` is not allowed: bare pods and Jobs have no update strategy");
             lower.problems.report(Problem::error(code::VALUE, message, item.place()));
         }
         return RolloutSpec::DEFAULT;

@@ -15,16 +15,19 @@ pub(super) struct Retry {
 /// AWS says that it tries again, not how often or after how long.
 pub(super) const ELB_RETRY: Retry = Retry {
     next_tries: "2",
-    tries_source: "AWS Classic Load Balancers user guide, BackendConnectionErrors: it retries the connection, so that \
-                   errors can exceed requests; how often is rollproof's estimate",
+    tries_source: "AWS Classic Load Balancers user guide, BackendConnectionErrors: failed connections are retried, so \
+        errors can outnumber requests; the retry count is rollproof's estimate",
     connect_timeout: "\"4s\"",
-    timeout_source: estimate!("less than pollers wait who lose nothing while instances behind a classic ELB reboot"),
+    timeout_source: estimate!(
+        "shorter than the timeout of polling clients that saw no errors while instances behind a Classic ELB rebooted"
+    ),
 };
 pub(super) const NLB_RETRY: Retry = Retry {
     next_tries: "0",
-    tries_source: "AWS Network Load Balancers user guide: it forwards a flow's packets to the target chosen by its hash",
+    tries_source: "AWS Network Load Balancers user guide: all packets of a flow go to the target chosen by the flow \
+        hash",
     connect_timeout: "\"4s\"",
-    timeout_source: "rollproof: for balancers that try again, as a classic ELB",
+    timeout_source: "rollproof's choice: the Classic ELB value; used only if `next_tries` is above 0",
 };
 
 /// The settings for that.
@@ -34,13 +37,15 @@ pub(super) const fn retry(own: &Retry) -> [Setting; 2] {
             ("next_tries", "tries"),
             (0, 100),
             own.next_tries,
-            "Further targets tried where a connection to one is refused or not answered; requests already sent are not.",
+            "Number of other targets that the load balancer tries when a connection is refused or times out. \
+             Requests that were already sent are not retried.",
             own.tries_source,
         ),
         period(
             "connect_timeout",
             own.connect_timeout,
-            "With further tries: a target that does not answer a connection is given up after this long.",
+            "How long the load balancer waits for a connection to a target before it tries the next one (see \
+             `next_tries`).",
             own.timeout_source,
         ),
     ]
@@ -48,9 +53,10 @@ pub(super) const fn retry(own: &Retry) -> [Setting; 2] {
 
 /// `[cluster.control_plane.load_balancer]`.
 pub(super) static API_BALANCERS: Presets = Presets {
-    about: "The load balancer that all API clients but the masters' own processes go through.",
+    about: "The load balancer in front of the API servers. All API clients use it, except processes on control-plane \
+         nodes.",
     all: &[&ELB_CLASSIC, &NLB, &HAPROXY, &NO_BALANCER, &KUBE_VIP, &KEEPALIVED, &TALOS_VIP],
-    source: "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go: a classic ELB",
+    source: "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go: a Classic ELB",
 };
 
 /// What differs between load balancers of the API, as TOML.
@@ -74,7 +80,7 @@ struct Api {
 }
 
 /// Where connections go to all masters, none of them holds the address.
-const NO_LEASE: &str = "rollproof: only an address that one master holds can be taken over";
+const NO_LEASE: &str = "rollproof's choice: unused here, because a lease applies only to a virtual IP";
 
 const fn api(own: &Api) -> [Setting; 14] {
     let source = own.source;
@@ -85,37 +91,45 @@ const fn api(own: &Api) -> [Setting; 14] {
             "balance",
             Kind::Choice(&["random", "round-robin", "held", "preferred"]),
             own.balance,
-            "Which target in use a new connection gets: any; the next in turn; or always the one master that holds the \
-             address, until it loses that, or until the first master in use takes it back.",
+            "How new connections are assigned to healthy API servers: `random` or `round-robin`; `held`: all go to \
+             the node that holds the virtual IP; `preferred`: like `held`, but the first healthy control-plane node \
+             takes the IP back.",
             own.balance_source,
         ),
         setting(
             "check",
             Kind::Choice(&["tcp", "healthz", "readyz"]),
             own.check,
-            "What a check asks: a connection, /healthz, or /readyz, which alone turns red at SIGTERM.",
+            "Health check for API servers: a TCP connection, /healthz or /readyz. Only /readyz starts failing at \
+             SIGTERM.",
             source,
         ),
-        period("interval", own.interval, "Time between two checks of one target.", source),
-        period("timeout", own.timeout, "A check without an answer fails after this long.", source),
+        period(
+            "interval",
+            own.interval,
+            "Interval between the load balancer's health checks of each API server.",
+            source,
+        ),
+        period("timeout", own.timeout, "Time after which an unanswered health check counts as failed.", source),
         count(
             ("unhealthy_threshold", "failures"),
             (1, 100),
             own.threshold,
-            "Failures in a row that mark a target down.",
+            "Consecutive failed health checks before an API server is marked unhealthy.",
             source,
         ),
         count(
             ("healthy_threshold", "successes"),
             (1, 100),
             own.threshold,
-            "Successes in a row that mark it up.",
+            "Consecutive successful health checks before an API server is marked healthy.",
             source,
         ),
         span(
             "connect_retry",
             own.connect_retry,
-            "How long a target that refuses is tried again before the client hears of it.",
+            "How long the load balancer retries an API server that refuses connections before the client gets the \
+             error.",
             source,
         ),
         next_tries,
@@ -127,13 +141,15 @@ const fn api(own: &Api) -> [Setting; 14] {
             "on_down",
             Kind::Choice(&["keep", "cut"]),
             own.on_down,
-            "What happens to the connections of a target that is marked down.",
+            "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to an API server that is \
+             marked unhealthy.",
             source,
         ),
         flag(
             "fail_open",
             own.fail_open,
-            "With every target down: whether new connections go to any of them, or are refused.",
+            "Whether new connections are sent to any API server, instead of being refused, when all are marked \
+             unhealthy.",
             source,
         ),
     ]
@@ -142,18 +158,23 @@ const fn api(own: &Api) -> [Setting; 14] {
 /// How long new connections take to follow a change.
 const fn lags(own: &Api) -> [Setting; 3] {
     [
-        dist("propagation", own.propagation, "From a mark until new connections follow it.", own.propagation_source),
+        dist(
+            "propagation",
+            own.propagation,
+            "Delay between a change in an API server's health status and its effect on new connections.",
+            own.propagation_source,
+        ),
         dist(
             "deregistration",
             own.deregistration,
-            "From the wish to deregister a target until new connections avoid it; of an address that one master holds: \
-             from that master's orderly stop until another has it.",
+            "Time from a deregistration request until the API server gets no new connections. For a virtual IP: time \
+             from the holder's graceful shutdown until another node takes over.",
             own.propagation_source,
         ),
         dist(
             "lease",
             own.lease,
-            "How long a master that holds the address and falls silent keeps it from the others.",
+            "How long a virtual IP stays with an unresponsive control-plane node before another node can take it over.",
             own.lease_source,
         ),
     ]
@@ -162,7 +183,7 @@ const fn lags(own: &Api) -> [Setting; 3] {
 static ELB_CLASSIC: Section = Section {
     entry: &table(
         "elb-classic",
-        "A classic ELB of AWS, as kops made it up to 1.18.",
+        "An AWS Classic Load Balancer (ELB), as configured by kOps up to 1.18.",
         &ELB_CLASSIC_SETTINGS,
         &[KOPS_ELB],
     ),
@@ -172,7 +193,8 @@ const KOPS_ELB: &str = "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go
 static ELB_CLASSIC_SETTINGS: [Setting; 14] = api(&Api {
     source: KOPS_ELB,
     balance: "\"random\"",
-    balance_source: "AWS Classic Load Balancers user guide: TCP connections in turn, on each of several balancer nodes by itself",
+    balance_source: "AWS Classic Load Balancers user guide: each load balancer node runs its own round robin for TCP \
+        connections",
     check: "\"tcp\"",
     interval: "\"10s\"",
     timeout: "\"5s\"",
@@ -180,7 +202,7 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api(&Api {
     connect_retry: "\"0s\"",
     retry: ELB_RETRY,
     propagation: "{ uniform = [\"1s\", \"3s\"] }",
-    propagation_source: estimate!("a classic ELB follows its checks within seconds"),
+    propagation_source: estimate!("a Classic ELB acts on health check results within seconds"),
     deregistration: "{ uniform = [\"1s\", \"5s\"] }",
     lease: "\"0s\"",
     lease_source: NO_LEASE,
@@ -191,7 +213,7 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api(&Api {
 static NLB: Section = Section {
     entry: &table(
         "nlb",
-        "A network load balancer of AWS, as kops makes it now.",
+        "An AWS Network Load Balancer (NLB), as configured by current kOps releases.",
         &NLB_SETTINGS,
         &[KOPS_NLB, "aws/containers-roadmap issue 470", "kubernetes-sigs/cluster-api-provider-aws issue 5475"],
     ),
@@ -201,7 +223,7 @@ const KOPS_NLB: &str = "kops pkg/model/awsmodel/api_loadbalancer.go; AWS NLB doc
 static NLB_SETTINGS: [Setting; 14] = api(&Api {
     source: KOPS_NLB,
     balance: "\"random\"",
-    balance_source: "AWS Network Load Balancers user guide: a hash of the flow",
+    balance_source: "AWS Network Load Balancers user guide: targets are chosen by flow hash",
     check: "\"tcp\"",
     interval: "\"10s\"",
     timeout: "\"10s\"",
@@ -209,7 +231,8 @@ static NLB_SETTINGS: [Setting; 14] = api(&Api {
     connect_retry: "\"0s\"",
     retry: NLB_RETRY,
     propagation: "{ uniform = [\"30s\", \"40s\"] }",
-    propagation_source: "aws/containers-roadmap issue 470: 30 to 40 s after the mark, some 120 s after deregistration",
+    propagation_source: "aws/containers-roadmap issue 470: traffic continues for 30 to 40 s after a target is marked \
+        unhealthy, and about 120 s after deregistration",
     deregistration: "{ uniform = [\"100s\", \"140s\"] }",
     lease: "\"0s\"",
     lease_source: NO_LEASE,
@@ -220,14 +243,14 @@ static NLB_SETTINGS: [Setting; 14] = api(&Api {
 static HAPROXY: Section = Section {
     entry: &table(
         "haproxy",
-        "HAProxy with a readiness check, which cuts the sessions of a server that is down.",
+        "HAProxy with a /readyz health check. It closes the sessions of an API server that is marked down.",
         &HAPROXY_SETTINGS,
         &[HAPROXY_DOC],
     ),
     optionals: &[],
 };
 const HAPROXY_DOC: &str =
-    "HAProxy 2.6 configuration manual: inter 2s, retries 3 a second apart; fall 2, on-marked-down shutdown-sessions";
+    "HAProxy 2.6 configuration manual: inter 2s, 3 retries 1 s apart; fall 2, on-marked-down shutdown-sessions";
 const HAPROXY_RETRY: Retry = Retry {
     next_tries: "0",
     tries_source: "HAProxy 2.6 configuration manual: all retries go to the same server without option redispatch",
@@ -237,7 +260,7 @@ const HAPROXY_RETRY: Retry = Retry {
 static HAPROXY_SETTINGS: [Setting; 14] = api(&Api {
     source: HAPROXY_DOC,
     balance: "\"round-robin\"",
-    balance_source: "HAProxy 2.6 configuration manual, balance: roundrobin unless said otherwise",
+    balance_source: "HAProxy 2.6 configuration manual, balance: roundrobin by default",
     check: "\"readyz\"",
     interval: "\"2s\"",
     timeout: "\"2s\"",
@@ -256,20 +279,21 @@ static HAPROXY_SETTINGS: [Setting; 14] = api(&Api {
 static NO_BALANCER: Section = Section {
     entry: &table(
         "none",
-        "No load balancer: clients find the masters by DNS, and keep to what they have heard for a minute.",
+        "No load balancer: clients find API servers through DNS and cache the records for one minute.",
         &NO_BALANCER_SETTINGS,
         &[DNS],
     ),
     optionals: &[],
 };
-const DNS: &str = "kops dns-controller/pkg/dns/dnscontroller.go: records with a time to live of 60 s";
-const DIALS: &str = "Go net.Dialer: the addresses of a name in turn, 30 s spread over those of three masters";
+const DNS: &str = "kops dns-controller/pkg/dns/dnscontroller.go: DNS records have a TTL of 60 s";
+const DIALS: &str =
+    "Go net.Dialer: tries each resolved address in turn, splitting a 30 s timeout over three control-plane nodes";
 const DNS_RETRY: Retry =
     Retry { next_tries: "2", tries_source: DIALS, connect_timeout: "\"10s\"", timeout_source: DIALS };
 static NO_BALANCER_SETTINGS: [Setting; 14] = api(&Api {
     source: DNS,
     balance: "\"random\"",
-    balance_source: "DNS round robin: the order of answers changes from one to the next",
+    balance_source: "DNS round robin: the order of the addresses changes with each response",
     check: "\"tcp\"",
     interval: "\"5s\"",
     timeout: "\"5s\"",
@@ -288,21 +312,22 @@ static NO_BALANCER_SETTINGS: [Setting; 14] = api(&Api {
 static KUBE_VIP: Section = Section {
     entry: &table(
         "kube-vip",
-        "A virtual IP of kube-vip: the master that holds a Lease of the API answers for it.",
+        "A kube-vip virtual IP, served by the control-plane node that holds a Kubernetes Lease.",
         &KUBE_VIP_SETTINGS,
         &[KUBE_VIP_LEASE],
     ),
     optionals: &[],
 };
-const KUBE_VIP_LEASE: &str = "kube-vip cmd/kube-vip.go and pkg/election: a lease of 15 s, renewed for 10 s every 2 s, released at an orderly end";
+const KUBE_VIP_LEASE: &str = "kube-vip cmd/kube-vip.go and pkg/election: lease duration 15 s, renew deadline 10 s, \
+    retry period 2 s; the lease is released on graceful shutdown";
 const ONE_HOLDER: Retry = Retry {
     next_tries: "0",
-    tries_source: "one master at a time answers for the address",
+    tries_source: "only one control-plane node serves a virtual IP at a time, so there is no other target to try",
     connect_timeout: "\"4s\"",
-    timeout_source: "rollproof: for balancers that try again, as a classic ELB",
+    timeout_source: "rollproof's choice: the Classic ELB value; used only if `next_tries` is above 0",
 };
 static KUBE_VIP_SETTINGS: [Setting; 14] = api(&Api {
-    source: "kube-vip: it renews its lease through the API server beside it, every 2 s, and gives up after 10 to 15 s",
+    source: "kube-vip renews its lease through the local API server every 2 s and gives up after 10 to 15 s",
     balance: "\"held\"",
     balance_source: KUBE_VIP_LEASE,
     check: "\"healthz\"",
@@ -312,7 +337,7 @@ static KUBE_VIP_SETTINGS: [Setting; 14] = api(&Api {
     connect_retry: "\"0s\"",
     retry: ONE_HOLDER,
     propagation: "{ uniform = [\"0s\", \"2400ms\"] }",
-    propagation_source: "client-go leaderelection: the others look every 2 s, with a jitter of 1.2",
+    propagation_source: "client-go leaderelection: standby candidates retry every 2 s, with a jitter factor of 1.2",
     deregistration: "{ uniform = [\"0s\", \"2400ms\"] }",
     lease: "{ uniform = [\"13s\", \"17400ms\"] }",
     lease_source: KUBE_VIP_LEASE,
@@ -323,7 +348,8 @@ static KUBE_VIP_SETTINGS: [Setting; 14] = api(&Api {
 static KEEPALIVED: Section = Section {
     entry: &table(
         "keepalived",
-        "A virtual IP of keepalived, whose script asks the API server beside it; the first master is preferred.",
+        "A keepalived virtual IP whose check script queries the local API server. The first control-plane node has \
+         priority.",
         &KEEPALIVED_SETTINGS,
         &[KUBEADM_HA, VRRP],
     ),
@@ -331,8 +357,8 @@ static KEEPALIVED: Section = Section {
 };
 const KUBEADM_HA: &str =
     "kubeadm docs/ha-considerations.md: a check every 3 s, fall 10, rise 2, priorities 101 and 100";
-const VRRP: &str = "RFC 5798: advertisements a second apart, three missed and the skew of priority 100, 0.6 s; a master \
-                    that resigns leaves the skew alone";
+const VRRP: &str = "RFC 5798: advertisements are 1 s apart; failover takes three missed ones plus the skew time (0.6 \
+    s at priority 100), or only the skew time if the holder resigns";
 static KEEPALIVED_SETTINGS: [Setting; 14] = api(&Api {
     source: KUBEADM_HA,
     balance: "\"preferred\"",
@@ -355,16 +381,16 @@ static KEEPALIVED_SETTINGS: [Setting; 14] = api(&Api {
 static TALOS_VIP: Section = Section {
     entry: &table(
         "talos-vip",
-        "The virtual IP of Talos: the master that etcd has elected answers for it.",
+        "The Talos virtual IP, served by the control-plane node that wins an election in etcd.",
         &TALOS_VIP_SETTINGS,
         &[TALOS, "siderolabs/talos issue 7859"],
     ),
     optionals: &[],
 };
-const TALOS: &str = "siderolabs/talos internal/app/machined/pkg/controllers/network/operator/vip.go: an election with a \
-                     session of 60 s, given up when etcd stops or the static pod of the API server is gone";
+const TALOS: &str = "siderolabs/talos internal/app/machined/pkg/controllers/network/operator/vip.go: the election \
+    uses a 60 s session, which a node gives up when etcd stops or its kube-apiserver static pod is gone";
 static TALOS_VIP_SETTINGS: [Setting; 14] = api(&Api {
-    source: "siderolabs/talos kubelet_static_pod.go: it asks the kubelet for its static pods every 15 s",
+    source: "siderolabs/talos kubelet_static_pod.go: Talos polls the kubelet for its static pods every 15 s",
     balance: "\"held\"",
     balance_source: TALOS,
     check: "\"tcp\"",
@@ -374,10 +400,12 @@ static TALOS_VIP_SETTINGS: [Setting; 14] = api(&Api {
     connect_retry: "\"0s\"",
     retry: ONE_HOLDER,
     propagation: "{ uniform = [\"0s\", \"1s\"] }",
-    propagation_source: estimate!("the next in the election has the address, and says so by ARP, within a second"),
+    propagation_source: estimate!(
+        "the next elected node takes over the virtual IP and announces it by ARP within a second"
+    ),
     deregistration: "{ uniform = [\"0s\", \"1s\"] }",
     lease: "{ uniform = [\"40s\", \"60s\"] }",
-    lease_source: "etcd client concurrency.Session: kept alive every third of its 60 s",
+    lease_source: "etcd client concurrency.Session: a 60 s session is renewed every 20 s",
     on_down: "\"cut\"",
     fail_open: "false",
 });

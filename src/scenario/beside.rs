@@ -35,8 +35,8 @@ fn one(lower: &mut Lower<'_>, mut reader: Reader<'_>, spec: &Spec) -> Option<Bes
     };
     let scales = spec.pools.iter().any(|pool| pool.size.is_some());
     if entry.entry.name == "cluster-autoscaler" && !scales {
-        let message = "the cluster-autoscaler has nothing to scale: no pool has a `max_size`";
-        let help = "give a `[[node_pool]]` its `min_size` and `max_size`";
+        let message = "the cluster-autoscaler has nothing to scale: no node pool sets `max_size`";
+        let help = "set `min_size` and `max_size` in a `[[node_pool]]`";
         lower.problems.report(Problem::warning(code::VALUE, message, item.place()).help(help));
     }
     lower.page.header("[[actor]]");
@@ -55,7 +55,7 @@ fn named(lower: &Lower<'_>, item: &Item<'_>, name: &str) -> Option<&'static Besi
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None => {
                     let names: Vec<String> = CATALOG.iter().map(|actor| format!("`{}`", actor.entry.name)).collect();
-                    format!("actors are {}", names.join(", "))
+                    format!("available actors: {}", names.join(", "))
                 }
             };
             let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place());

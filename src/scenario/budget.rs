@@ -52,16 +52,22 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, apps: &[ReadApp<'_>])
             .items()
             .iter()
             .filter_map(|item| Some((item, item.string()?)))
-            .map(|(item, name)| (quoted(name), reference(lower.problems, item, name, "app", known.clone())))
+            .map(|(item, name)| (quoted(name), reference(lower.problems, item, name, "workload", known.clone())))
             .collect();
         let demand = demand(&mut reader);
         reader.finish();
         if !name.is_empty() && budgets.iter().any(|budget| budget.name == name) {
-            let message = format!("two budgets are called `{name}`; an app's own has the app's name");
+            let message = format!(
+                "duplicate PodDisruptionBudget name `{name}` (a workload's own `pdb` is named after the workload)"
+            );
             lower.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
         }
         if selected.is_given() && selected.items().is_empty() {
-            lower.problems.report(Problem::error(code::VALUE, "a budget needs at least one app", selected.place()));
+            lower.problems.report(Problem::error(
+                code::VALUE,
+                "a PodDisruptionBudget must list at least one workload in `apps`",
+                selected.place(),
+            ));
         }
         let Some(demand) = demand else { continue };
         lower.page.header("[[budget]]");

@@ -39,8 +39,8 @@ pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
         reached(given, app, problems);
     }
     if given.pools.is_empty() && !given.spec.control_plane.schedulable && !given.apps.is_empty() {
-        let message = "no `[[node_pool]]` is there for the apps to run in";
-        let help = "add a pool, or set `cluster.control_plane.schedulable = true`";
+        let message = "the workloads have no nodes to run on: the scenario has no `[[node_pool]]`";
+        let help = "add a `[[node_pool]]`, or set `cluster.control_plane.schedulable = true`";
         let place = given.apps.first().map_or(Place::Nowhere, |app| app.place);
         problems.report(Problem::error(code::MISSING, message, place).help(help));
     }
@@ -49,19 +49,19 @@ pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
 fn caps(given: &Given<'_, '_>, problems: &Diagnostics) {
     let cap = |what: &str, name: &str, count: u64, most: u64, place: Place| {
         if count > most {
-            let message = format!("{count} {what} exceed the cap `{name}` of {most}");
+            let message = format!("the scenario has {count} {what}, but the limit is {most} (`{name}`)");
             problems.report(Problem::error(code::TOO_MUCH, message, place));
         }
     };
     let nodes = given.pools.iter().map(|pool| u64::from(pool.spec.count)).sum::<u64>();
     let largest_pool = given.pools.iter().max_by_key(|pool| pool.spec.count);
     let masters = u64::from(given.spec.control_plane.replicas);
-    cap("machines", "MAX_NODES", nodes + masters, MAX_NODES, largest_pool.map_or(Place::Nowhere, |pool| pool.count));
+    cap("nodes", "MAX_NODES", nodes + masters, MAX_NODES, largest_pool.map_or(Place::Nowhere, |pool| pool.count));
     let pods = given.apps.iter().map(|app| u64::from(app.spec.replicas)).sum();
     let largest_app = given.apps.iter().max_by_key(|app| app.spec.replicas);
     cap("pods", "MAX_PODS", pods, MAX_PODS, largest_app.map_or(Place::Nowhere, |app| app.place_of("replicas")));
     let last = given.apps.last().map_or(Place::Nowhere, |app| app.place);
-    cap("apps", "MAX_APPS", given.apps.len() as u64, MAX_APPS, last);
+    cap("workloads", "MAX_APPS", given.apps.len() as u64, MAX_APPS, last);
 }
 
 /// An even number of voters tolerates no more failures than one fewer. Source: etcd FAQ.
@@ -69,11 +69,12 @@ fn masters(given: &Given<'_, '_>, problems: &Diagnostics) {
     let replicas = given.spec.control_plane.replicas;
     if replicas.is_multiple_of(2) {
         let message = format!(
-            "{replicas} masters tolerate the loss of {}, as {} would; one more voter only adds one that can fail",
+            "with {replicas} control-plane nodes, etcd tolerates the loss of {}, the same as with {}; the extra \
+             member adds no fault tolerance",
             (replicas - 1) / 2,
             replicas - 1
         );
-        let help = "choose an odd number of masters";
+        let help = "use an odd number of control-plane nodes";
         problems.report(Problem::warning(code::VALUE, message, given.cluster.replicas).help(help));
     }
 }
@@ -82,9 +83,9 @@ fn masters(given: &Given<'_, '_>, problems: &Diagnostics) {
 fn target(given: &Given<'_, '_>, problems: &Diagnostics) {
     let (from, to) = (given.spec.control_plane.from, given.spec.control_plane.to);
     let message = match (given.strategy.entry.target, from == to) {
-        (Target::Needed, true) => format!("the cluster is at {to} already, so nothing needs an upgrade"),
+        (Target::Needed, true) => format!("the cluster is already at {to}, so there is nothing to upgrade"),
         (Target::Ignored, false) => {
-            format!("`{}` upgrades nothing: the cluster stays at {from}", given.strategy.name())
+            format!("strategy `{}` does not upgrade Kubernetes: the cluster stays at {from}", given.strategy.name())
         }
         (Target::Needed, false) | (Target::Ignored, true) | (Target::Welcome, _) => return,
     };
@@ -105,10 +106,11 @@ fn manners(app: &ReadApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     if !spec.pre_stop.is_zero() && spec.pre_stop >= spec.grace {
         let message = format!(
-            "the preStop hook of `{}` waits {}, the grace period is {}: the process gets 2 s after SIGTERM, or none",
+            "the preStop hook of `{}` sleeps {}, but the termination grace period is only {}: the process gets at \
+             most 2 s between SIGTERM and SIGKILL",
             spec.name, spec.pre_stop, spec.grace
         );
-        let help = "the hook's time counts within `grace`; give it more";
+        let help = "the grace period includes the preStop hook; set `grace` higher than `pre_stop`";
         problems.report(Problem::warning(code::VALUE, message, app.place_of("pre_stop")).help(help));
     }
     let skewed = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
@@ -126,7 +128,7 @@ fn manners(app: &ReadApp<'_>, problems: &Diagnostics) {
     }
     // Source: the same file, ValidateRollingUpdateDaemonSet.
     if spec.is_daemon() && !surge && !unavailable {
-        let message = format!("`{}.rollout`: a DaemonSet has a surge only where max_unavailable is 0", app.header);
+        let message = format!("`{}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0", app.header);
         problems.report(Problem::error(code::VALUE, message, app.place));
     }
     kind(app, problems);
@@ -139,22 +141,22 @@ fn kept(app: &ReadApp<'_>, problems: &Diagnostics) {
     let who = match spec.keeper {
         Keeper::Controller => return,
         Keeper::Job => "a Job",
-        Keeper::Nobody => "bare pods",
+        Keeper::Nobody => "a set of bare pods",
     };
     for (given, key, what) in [
-        (spec.restart_at.is_some(), "restart_at", "get no new template"),
-        (spec.hpa.is_some(), "hpa", "are not scaled"),
+        (spec.restart_at.is_some(), "restart_at", "has no rolling restart"),
+        (spec.hpa.is_some(), "hpa", "cannot be autoscaled"),
     ] {
         if given {
-            let message = format!("`{}.{key}`: the pods of `{}`, {who}, {what}", app.header, spec.name);
+            let message = format!("`{}.{key}` is not allowed: `{}` is {who}, which {what}", app.header, spec.name);
             problems.report(Problem::error(code::VALUE, message, app.place_of(key)));
         }
     }
     // Source: kubernetes pkg/controller/disruption/disruption.go, getExpectedScale: neither has a scale.
     if app.pdb.as_ref().is_some_and(|demand| !matches!(demand.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)))) {
         let message = format!(
-            "the budget of `{}`, {who}, is not by a number in min_available: there is no scale to count by, and every \
-             eviction is refused",
+            "the PodDisruptionBudget of `{}` blocks every eviction: {who} has no scale subresource, so only an \
+             integer min_available works",
             spec.name
         );
         let help = "write `pdb = { min_available = N }`";
@@ -167,7 +169,7 @@ fn kind(app: &ReadApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     let idle = |key: &str, of: &str| {
         if let Some(place) = app.fields.given(key) {
-            let message = format!("`{}.{key}` has no effect: only a {of} has it", app.header);
+            let message = format!("`{}.{key}` has no effect: it applies only to a {of}", app.header);
             problems.report(Problem::warning(code::VALUE, message, place));
         }
     };
@@ -175,13 +177,13 @@ fn kind(app: &ReadApp<'_>, problems: &Diagnostics) {
         idle("pod_management", "StatefulSet");
     }
     if spec.is_kube_proxy && !(spec.is_daemon() && spec.host_network) {
-        let message = format!("`{}`: kube-proxy is a DaemonSet with `host_network = true`", app.header);
+        let message = format!("`{}`: the kube-proxy add-on must be a DaemonSet with `host_network = true`", app.header);
         problems.report(Problem::error(code::VALUE, message, app.place_of("addon")));
     }
     if spec.is_cni && !(spec.host_network && spec.kind == WorkloadKind::DaemonSet { everywhere: true }) {
         let message = format!(
-            "`{}`: a network plugin is a DaemonSet with `host_network = true` and `tolerate_all = true`: a node without it \
-             would never be Ready",
+            "`{}`: a CNI plugin must be a DaemonSet with `host_network = true` and `tolerate_all = true`, because a \
+             node without it never becomes Ready",
             app.header
         );
         problems.report(Problem::error(code::VALUE, message, app.place_of("addon")));
@@ -191,12 +193,14 @@ fn kind(app: &ReadApp<'_>, problems: &Diagnostics) {
         return;
     }
     if let Some(place) = app.fields.given("replicas") {
-        let message = format!("`{}.replicas` has no effect: a DaemonSet has a pod on each node it suits", app.header);
+        let message =
+            format!("`{}.replicas` has no effect: a DaemonSet runs one pod on each eligible node", app.header);
         problems.report(Problem::warning(code::VALUE, message, place));
     }
     if spec.host_port && !matches!(spec.rollout.max_surge, IntOrPercent::Int(0) | IntOrPercent::Percent(0)) {
         let message = format!(
-            "`{}` rolls out with a surge, and a new pod finds its host's port taken by the old one: it never starts",
+            "DaemonSet `{}` uses both max_surge and a hostPort: a new pod can never start, because the old pod still \
+             holds the port",
             spec.name
         );
         problems.report(Problem::warning(code::VALUE, message, app.place_of("host_port")));
@@ -204,8 +208,8 @@ fn kind(app: &ReadApp<'_>, problems: &Diagnostics) {
     // Source: kubernetes pkg/controller/disruption/disruption.go, getExpectedScale: DaemonSets have no scale.
     if app.pdb.as_ref().is_some_and(|demand| !matches!(demand.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)))) {
         let message = format!(
-            "the budget of DaemonSet `{}` is not by a number in min_available, so the real controller finds no scale and \
-             allows nothing; drains do not evict DaemonSets' pods anyway",
+            "the PodDisruptionBudget of DaemonSet `{}` allows no disruptions: a DaemonSet has no scale subresource, \
+             so only an integer min_available works (drains skip DaemonSet pods anyway)",
             spec.name
         );
         problems.report(Problem::warning(code::VALUE, message, app.place));
@@ -217,13 +221,14 @@ fn kind(app: &ReadApp<'_>, problems: &Diagnostics) {
 fn reached(given: &Given<'_, '_>, app: &ReadApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     if spec.replicas == 0 && app.traffic.is_given() {
-        let message = format!("`{}` has no replicas: every request to it is lost, upgrade or not", spec.name);
+        let message =
+            format!("workload `{}` has 0 replicas: every request to it fails, even without an upgrade", spec.name);
         problems.report(Problem::warning(code::VALUE, message, app.place_of("replicas")));
     }
     let to_nodes = spec.balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
     if to_nodes && !given.pools.iter().any(|pool| pool.spec.in_load_balancer) {
-        let message = format!("the load balancer of `{}` has no machine to send to", spec.name);
-        let help = "add a `[[node_pool]]` with `in_load_balancer = true`, or a load balancer that sends to pods";
+        let message = format!("the load balancer of workload `{}` has no target nodes", spec.name);
+        let help = "add a `[[node_pool]]` with `in_load_balancer = true`, or use a load balancer with `to_pods = true`";
         problems.report(Problem::error(code::VALUE, message, app.place_of("service")).help(help));
     }
 }
@@ -243,7 +248,7 @@ fn fits(given: &Given<'_, '_>, app: &ReadApp<'_>, problems: &Diagnostics) {
     let largest = machines.iter().map(|&(cpu, memory)| if key == "cpu" { cpu } else { memory }).max().unwrap_or(0);
     let (asked, unit) = if key == "cpu" { (app.spec.cpu, "millicores") } else { (app.spec.memory, "MiB") };
     let message = format!(
-        "a pod of `{}` asks for {asked} {unit}, and no machine it may run on has more than {largest}",
+        "pods of `{}` cannot be scheduled: each requests {asked} {unit}, but the largest eligible node has {largest}",
         app.spec.name
     );
     problems.report(Problem::error(code::VALUE, message, app.place_of(key)));

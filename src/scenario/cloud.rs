@@ -15,7 +15,7 @@ pub(super) enum Cloud {
 /// A preset that holds where the scenario names none, and why.
 pub(super) type Unsaid = (&'static str, &'static str);
 
-const WHY: &str = "the cloud that the strategy upgrades in";
+const WHY: &str = "the usual choice on the cloud provider that the upgrade strategy belongs to";
 
 /// The strategy that a scenario names.
 fn tool(root: &Table) -> Option<&str> {

@@ -70,8 +70,10 @@ fn versions(lower: &mut Lower<'_>, item: &Item<'_>) -> (Version, Version, Place,
     let given = from.is_some() && to.is_some();
     let (from, to) = (from.unwrap_or(NO_VERSION), to.or(from).unwrap_or(NO_VERSION));
     if (to.major, to.minor) > (1, NEWEST_MINOR) {
-        let message =
-            format!("Kubernetes {}.{} is not known here: it is taken for 1.{NEWEST_MINOR}", to.major, to.minor);
+        let message = format!(
+            "Kubernetes {}.{} is newer than the versions that rollproof knows; it is simulated as 1.{NEWEST_MINOR}",
+            to.major, to.minor
+        );
         lower.problems.report(Problem::warning(code::VALUE, message, place));
     }
     lower.page.table("[cluster.version]", &[format!("from = \"{from}\""), format!("to = \"{to}\"")]);
@@ -112,10 +114,11 @@ fn etcd(lower: &mut Lower<'_>, item: &Item<'_>, (from, to): (Version, Version)) 
     if spec.election < spec.heartbeat * MIN_ELECTION_HEARTBEATS {
         let place = fields.given("election").or(fields.given("heartbeat")).unwrap_or(item.place());
         let message = format!(
-            "etcd's election time-out of {} is below {MIN_ELECTION_HEARTBEATS} heartbeats of {}; etcd refuses to start",
+            "etcd would not start: its election timeout ({}) must be at least {MIN_ELECTION_HEARTBEATS} times its \
+             heartbeat interval ({})",
             spec.election, spec.heartbeat
         );
-        let help = "set `cluster.etcd.election` to ten heartbeats, as etcd's defaults are";
+        let help = "set `cluster.etcd.election` to ten times `cluster.etcd.heartbeat`, as etcd's defaults do";
         lower.problems.report(Problem::error(code::VALUE, message, place).help(help));
     }
     spec
@@ -176,12 +179,15 @@ fn election_check(lower: &mut Lower<'_>, fields: &Fields, item: &Item<'_>) {
     let retry = fields.values.span("retry_period");
     let place = |key: &str| fields.given(key).unwrap_or(item.place());
     if lease <= renew {
-        let message = format!("a lease of {lease} must outlast the renew deadline of {renew}");
+        let message =
+            format!("leader election: `lease_duration` ({lease}) must be longer than `renew_deadline` ({renew})");
         lower.problems.report(Problem::error(code::VALUE, message, place("lease_duration")));
     }
     // Tries are apart by up to 1.2 retry periods.
     if renew <= retry + retry / 5 {
-        let message = format!("the renew deadline of {renew} must outlast 1.2 retry periods of {retry}");
+        let message = format!(
+            "leader election: `renew_deadline` ({renew}) must be longer than 1.2 times `retry_period` ({retry})"
+        );
         lower.problems.report(Problem::error(code::VALUE, message, place("renew_deadline")));
     }
 }

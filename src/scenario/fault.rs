@@ -53,7 +53,7 @@ fn kind_named(lower: &Lower<'_>, item: &Item<'_>, name: &str) -> Option<&'static
                 None => {
                     let all = lower.own.all_faults();
                     let names: Vec<String> = all.map(|kind| format!("`{}`", kind.entry.name)).collect();
-                    format!("kinds are {}", names.join(", "))
+                    format!("available fault kinds: {}", names.join(", "))
                 }
             };
             let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.to_string(), item.place());
@@ -101,8 +101,12 @@ fn trigger(lower: &mut Lower<'_>, reader: &mut Reader<'_>, spec: &Spec) -> Optio
 fn by_rate(lower: &mut Lower<'_>, reader: &mut Reader<'_>, every: &Item<'_>) -> Option<Trigger> {
     for other in ["at", "offset"].map(|key| reader.optional(key)) {
         if other.is_given() {
-            let problem = Problem::error(code::VALUE, "a fault that comes by a rate has no moment", other.place());
-            lower.problems.report(problem.help("keep either `every` or `at`"));
+            let problem = Problem::error(
+                code::VALUE,
+                "a recurring fault (`every`) cannot also set `at` or `offset`",
+                other.place(),
+            );
+            lower.problems.report(problem.help("use `every` for a recurring fault, or `at` for a single one"));
         }
     }
     let mean = every.span_within(Span::secs(1)..=LONGEST)?;
@@ -149,7 +153,7 @@ fn lasting(lower: &mut Lower<'_>, item: &Item<'_>, default: Span, source: &str) 
         return Some(None);
     }
     let lasting = item.span_within(Span::millis(1)..=LONGEST)?;
-    debug_assert!(span(&lasting.to_string()) == Ok(lasting), "a span prints as it is read");
+    debug_assert!(span(&lasting.to_string()) == Ok(lasting), "a printed duration must parse back to the same value");
     lower.page.line(&format!("lasting = \"{lasting}\""));
     Some(Some(lasting))
 }

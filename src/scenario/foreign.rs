@@ -84,7 +84,7 @@ pub(super) fn answer(problem: &mut Problem) {
     let mut quoted = problem.message.split('`').skip(1).step_by(2);
     let (key, place) = (quoted.next().unwrap_or_default(), quoted.next().unwrap_or_default());
     if let Some((_, here)) = known_at(place).iter().find(|(theirs, _)| same(theirs, key)) {
-        problem.help = Some(format!("`{key}` is written {here} here"));
+        problem.help = Some(format!("instead of `{key}`, write {here}"));
     }
 }
 
@@ -114,7 +114,7 @@ mod tests {
             for (theirs, here) in known {
                 let refused = parse("plan.toml", &plan(place, &format!("{theirs} = 1")), &[], None);
                 let told = refused.map(|_| ()).expect_err(theirs).to_string();
-                assert!(told.contains(&format!("help: `{theirs}` is written")), "{told}");
+                assert!(told.contains(&format!("help: instead of `{theirs}`, write")), "{told}");
                 let accepted = parse("plan.toml", &plan(place, &here.replace(" and ", "\n")), &[], None);
                 assert!(accepted.is_ok(), "{here}: {}", accepted.map(|_| ()).expect_err(here));
             }
@@ -125,6 +125,6 @@ mod tests {
     fn it_does_not_matter_how_a_key_joins_its_words() {
         let told =
             parse("plan.toml", &plan("app", "max_unavailable = 1"), &[], None).map(|_| ()).expect_err("no such key");
-        assert!(told.to_string().contains("`max_unavailable` is written pdb = {"), "{told}");
+        assert!(told.to_string().contains("instead of `max_unavailable`, write pdb = {"), "{told}");
     }
 }

@@ -65,7 +65,7 @@ impl Hops {
         let Err(refusal) = walk_check(from, &hops) else { return hops };
         let help = match (refusal, self.place) {
             (Refusal::SkippedMinor { from, .. }, Some(_)) => {
-                format!("list a version of {}.{} between, or say \"each-minor\"", from.major, from.minor + 1)
+                format!("add a {}.{} version to `hops`, or set `hops = \"each-minor\"`", from.major, from.minor + 1)
             }
             _ => refusal.help(),
         };
@@ -97,15 +97,17 @@ pub(super) fn etcd_check(lower: &Lower<'_>, plane: &ControlPlaneSpec, target: Pl
     for pair in steps.windows(2) {
         let (from, to) = (pair[0], pair[1]);
         if from.major == to.major && to.minor > from.minor + 1 {
-            let message = format!("etcd would go from {from} to {to}: it is upgraded one minor at a time");
+            let message =
+                format!("etcd would be upgraded from {from} to {to}, but it supports only one minor version at a time");
             lower.problems.report(Problem::warning(code::VALUE, message, target));
         }
         if to.at_least(3, 6) && !from.at_least(3, 6) && from < SOUND_BEFORE_3_6 {
             let message = format!(
-                "etcd would go from {from} to {to}: members that joined as learners may come back as learners, and the \
-                 group refuses them; kubeadm joins masters so from 1.29 on"
+                "upgrading etcd from {from} to {to} can fail: members that originally joined as learners may revert \
+                 to learners and be rejected by the cluster (kubeadm 1.29 and later adds members as learners)"
             );
-            let help = format!("bring etcd to {SOUND_BEFORE_3_6} first (`cluster.etcd.version.from`)");
+            let help =
+                format!("upgrade etcd to {SOUND_BEFORE_3_6} first, and set `cluster.etcd.version.from` to match");
             lower.problems.report(Problem::warning(code::VALUE, message, target).help(help));
         }
     }

@@ -124,7 +124,7 @@ impl Lower<'_> {
     /// Remembers a preset that the strategy's cloud has chosen.
     pub(super) fn chose(&mut self, what: &str, chosen: &section::Chosen) {
         if self.cloud.is_some() && chosen.is_unsaid() {
-            self.presets.insert(format!("{what} `{}`", chosen.preset));
+            self.presets.insert(format!("`{}` {what}", chosen.preset));
         }
     }
 

@@ -40,6 +40,7 @@ mod strategy;
 #[cfg(test)]
 mod tests;
 mod traffic;
+mod traffic_records;
 mod webhook;
 
 pub use beside::Beside;

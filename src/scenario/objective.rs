@@ -18,66 +18,83 @@ pub struct Limits {
     pub tail: Span,
 }
 
-const OURS: &str = "rollproof: zero downtime";
+const OURS: &str = "rollproof's choice: the default objective is zero downtime";
 /// The word for no bound.
 const ANY: &str = "any";
 /// The key that, for faults, replaces what they cost on a quiet day.
 pub const EXPOSED: &str = "max_exposed";
 
 pub(super) static OBJECTIVE: Section = Section {
-    entry: &table("objective", "What the plan is held to.", &OBJECTIVE_SETTINGS, &[OURS]),
+    entry: &table(
+        "objective",
+        "The limits that an upgrade must stay within for the verdict to be HOLDS.",
+        &OBJECTIVE_SETTINGS,
+        &[OURS],
+    ),
     optionals: &[&MAX_LOST, &MAX_EXPOSED, &QUORUM_BREAKS, &MAX_API_GAP, &MAX_API_DEGRADED],
 };
 static OBJECTIVE_SETTINGS: [Setting; 1] = [setting(
     "completion",
     Kind::Choice(&["must-complete", "may-stop-safely"]),
     "\"must-complete\"",
-    "Whether an upgrade that fails or stalls misses the objective.",
+    "Whether the upgrade must finish (`must-complete`), or may fail or stall as long as the other limits are met \
+     (`may-stop-safely`).",
     OURS,
 )];
 static MAX_LOST: Optional =
-    Optional { entry: table("max-lost", "See its setting.", &MAX_LOST_SETTING, &[OURS]), word: ANY, absent: false };
-static MAX_LOST_SETTING: [Setting; 1] =
-    [count(("max_lost", "requests"), (0, i64::MAX as u64), "0", "Most requests that may be lost.", OURS)];
-static MAX_EXPOSED: Optional = Optional {
-    entry: table("max-exposed", "See its setting.", &MAX_EXPOSED_SETTING, &[OURS]),
-    word: ANY,
-    absent: false,
-};
+    Optional { entry: table("max-lost", Optional::ABOUT, &MAX_LOST_SETTING, &[OURS]), word: ANY, absent: false };
+static MAX_LOST_SETTING: [Setting; 1] = [count(
+    ("max_lost", "requests"),
+    (0, i64::MAX as u64),
+    "0",
+    "Maximum number of client requests that may be lost. `any` means no limit.",
+    OURS,
+)];
+static MAX_EXPOSED: Optional =
+    Optional { entry: table("max-exposed", Optional::ABOUT, &MAX_EXPOSED_SETTING, &[OURS]), word: ANY, absent: false };
 static MAX_EXPOSED_SETTING: [Setting; 1] = [span(
     "max_exposed",
     "\"0s\"",
-    "Longest time in which requests could have been lost. Any, where `max_lost` alone is given.",
+    "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) if \
+     you set only `max_lost`.",
     OURS,
 )];
 static QUORUM_BREAKS: Optional = Optional {
-    entry: table("quorum-breaks", "See its setting.", &QUORUM_BREAKS_SETTING, &[OURS]),
+    entry: table("quorum-breaks", Optional::ABOUT, &QUORUM_BREAKS_SETTING, &[OURS]),
     word: ANY,
     absent: false,
 };
-static QUORUM_BREAKS_SETTING: [Setting; 1] =
-    [count(("quorum_breaks", "breaks"), (0, i64::MAX as u64), "0", "Most breaks of etcd's quorum.", OURS)];
-static MAX_API_GAP: Optional = Optional {
-    entry: table("max-api-gap", "See its setting.", &MAX_API_GAP_SETTING, &[OURS]),
-    word: ANY,
-    absent: true,
-};
-static MAX_API_GAP_SETTING: [Setting; 1] =
-    [span("max_api_gap", "\"5s\"", "Longest time in which no API request can succeed.", OURS)];
+static QUORUM_BREAKS_SETTING: [Setting; 1] = [count(
+    ("quorum_breaks", "quorum losses"),
+    (0, i64::MAX as u64),
+    "0",
+    "Maximum number of times that etcd may lose quorum. `any` means no limit.",
+    OURS,
+)];
+static MAX_API_GAP: Optional =
+    Optional { entry: table("max-api-gap", Optional::ABOUT, &MAX_API_GAP_SETTING, &[OURS]), word: ANY, absent: true };
+static MAX_API_GAP_SETTING: [Setting; 1] = [span(
+    "max_api_gap",
+    "\"5s\"",
+    "Longest allowed Kubernetes API outage, during which no API request can succeed. `any` means no limit.",
+    OURS,
+)];
 static MAX_API_DEGRADED: Optional = Optional {
-    entry: table("max-api-degraded", "See its setting.", &MAX_API_DEGRADED_SETTING, &[OURS]),
+    entry: table("max-api-degraded", Optional::ABOUT, &MAX_API_DEGRADED_SETTING, &[OURS]),
     word: ANY,
     absent: true,
 };
 static MAX_API_DEGRADED_SETTING: [Setting; 1] = [span(
     "max_api_degraded",
     "\"0s\"",
-    "Longest time, in all, in which some API requests can fail while others succeed.",
+    "Maximum total time in which some Kubernetes API requests can fail while others succeed. `any` means no limit.",
     OURS,
 )];
 
-pub(super) static LIMITS: Section =
-    Section { entry: &table("limits", "How far a run goes.", &LIMITS_SETTINGS, &["rollproof"]), optionals: &[] };
+pub(super) static LIMITS: Section = Section {
+    entry: &table("limits", "Limits on the length of a simulation run.", &LIMITS_SETTINGS, &["rollproof"]),
+    optionals: &[],
+};
 /// Events, and the writes among them, are numbered in 32 bits; a restore writes several at once.
 const EVENTS_MAX: u64 = 4_000_000_000;
 
@@ -85,21 +102,21 @@ static LIMITS_SETTINGS: [Setting; 3] = [
     period(
         "horizon",
         "\"24h\"",
-        "A run that lasts longer is undecided.",
-        "rollproof: longer than any upgrade should take",
+        "Simulated time limit. A run that exceeds it ends with the verdict UNDECIDED.",
+        "rollproof's choice: longer than any upgrade should take",
     ),
     count(
         ("events", "events"),
         (1, EVENTS_MAX),
         "100000000",
-        "A run of more events is undecided.",
-        "rollproof: a thousand times what the book's cluster needs",
+        "Maximum number of simulation events. A run that exceeds it ends with the verdict UNDECIDED.",
+        "rollproof's choice: about 1,000 times the events that the book-ch18 scenario needs",
     ),
     span(
         "tail",
         "\"1m\"",
-        "Traffic goes on this long after the plan has ended.",
-        "rollproof: late losses show within seconds",
+        "How long client traffic continues after the upgrade ends, to catch late request failures.",
+        "rollproof's choice: late request failures appear within seconds",
     ),
 ];
 
@@ -129,8 +146,11 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Objectives {
     for (key, item) in by_number.entries() {
         let number = key.name.parse().ok().filter(|number| (1..=FAULTS_MAX).contains(number));
         let (Some(number), Some(mut reader)) = (number, item.table()) else {
-            let message = format!("`objective.faults` goes by the number of faults, and `{}` is none", key.name);
-            let help = format!("write a number from 1 to {FAULTS_MAX}, as in [objective.faults.1]");
+            let message = format!(
+                "invalid entry `{}` in `objective.faults`: each entry must be a table named after a number of faults",
+                key.name
+            );
+            let help = format!("use a number from 1 to {FAULTS_MAX}, as in [objective.faults.1]");
             lower.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
             continue;
         };
@@ -242,7 +262,7 @@ fn read_laws(lower: &Lower<'_>, item: &Item<'_>) -> Option<Vec<&'static str>> {
     let known = laws::CATALOG.iter().map(laws::Law::name);
     let mut found = Vec::new();
     for law in item.items() {
-        let index = law.string().and_then(|name| reference(lower.problems, &law, name, "law", known.clone()));
+        let index = law.string().and_then(|name| reference(lower.problems, &law, name, "invariant", known.clone()));
         found.extend(index.map(|index| laws::CATALOG[index].name()));
     }
     Some(found)

@@ -98,15 +98,18 @@ impl Own {
         };
         let mut strategies: Vec<&str> = self.all_strategies().map(|strategy| strategy.entry.name).collect();
         let mut faults: Vec<&str> = self.all_faults().map(|kind| kind.entry.name).collect();
-        for (what, names) in [("strategies", &mut strategies), ("kinds of faults", &mut faults)] {
+        for (what, names) in [("strategies", &mut strategies), ("fault kinds", &mut faults)] {
             names.sort_unstable();
             for pair in names.windows(2).filter(|pair| pair[0] == pair[1]) {
-                report(format!("two {what} are called `{}`", pair[0]), "give one's own another name");
+                report(format!("two {what} are named `{}`", pair[0]), "rename the custom strategy or fault kind");
             }
         }
         for entry in self.entries() {
             for mistake in entry.mistakes() {
-                report(format!("`{}` cannot be used: {mistake}", entry.name), "mend its record");
+                report(
+                    format!("custom strategy or fault kind `{}` is invalid: {mistake}", entry.name),
+                    "fix the `Entry` that defines it in your Rust code",
+                );
             }
         }
     }

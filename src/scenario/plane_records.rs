@@ -12,7 +12,7 @@ const ETCD: &str = "etcd embed/config.go";
 pub(super) static CONTROL_PLANE: Section = Section {
     entry: &table(
         "control-plane",
-        "The masters.",
+        "The control-plane nodes.",
         &CONTROL_PLANE_SETTINGS,
         &["kops docs/operations/high_availability.md"],
     ),
@@ -20,59 +20,61 @@ pub(super) static CONTROL_PLANE: Section = Section {
 };
 static CONTROL_PLANE_SETTINGS: [Setting; 6] = [
     count(
-        ("replicas", "masters"),
+        ("replicas", "nodes"),
         (1, 9),
         "3",
-        "Masters, each with an etcd voter.",
-        "kops docs/operations/high_availability.md: three masters",
+        "Number of control-plane nodes. Each runs a voting etcd member.",
+        "kops docs/operations/high_availability.md: three control-plane nodes",
     ),
     count(
         ("zones", "zones"),
         (1, 9),
         "3",
-        "Failure domains that the masters are spread over, in turn.",
-        "kops docs/operations/high_availability.md: each in a zone of its own",
+        "Number of availability zones that control-plane nodes are spread over, round-robin.",
+        "kops docs/operations/high_availability.md: one zone per control-plane node",
     ),
     flag(
         "schedulable",
         "false",
-        "Whether the masters' machines run the apps' pods, too.",
-        "kops: masters have the taint node-role.kubernetes.io/master:NoSchedule",
+        "Whether workload pods can be scheduled on control-plane nodes (no NoSchedule taint).",
+        "kops: control-plane nodes have the taint node-role.kubernetes.io/master:NoSchedule",
     ),
     resource(
         ("cpu", Resource::Cpu, MACHINE_RARE),
         (1, 1_000_000),
         "1000",
-        "CPU that pods may request on a master.",
+        "Allocatable CPU of each control-plane node.",
         "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: m3.medium, one core",
     ),
     resource(
         ("memory", Resource::Memory, MACHINE_RARE),
         (1, 100_000_000),
         "3700",
-        "Memory that pods may request on a master.",
-        "AWS: an m3.medium has 3.75 GiB; kubelet's eviction threshold is 100 MiB",
+        "Allocatable memory of each control-plane node.",
+        "AWS: an m3.medium has 3.75 GiB; the kubelet's eviction threshold is 100 MiB",
     ),
     setting(
         "kubelet_to",
         Kind::Choice(&["own", "load-balancer"]),
         "\"own\"",
-        "Which API server a master's kubelet talks to: the one beside it, which waits for its watches when it stops, or any.",
-        "kops, and kubeadm from 1.33 (ControlPlaneKubeletLocalMode): the one beside it; kubeadm before: the load balancer",
+        "Which API server the kubelet on a control-plane node uses. `own`: the local one, whose shutdown then waits \
+         for that kubelet's watches; `load-balancer`: any, through the load balancer.",
+        "kOps, and kubeadm since 1.33 (ControlPlaneKubeletLocalMode), use the local API server; older kubeadm uses \
+         the load balancer",
     ),
 ];
 
 pub(super) static API_SERVER: Section = Section {
     entry: &table(
         "api-server",
-        "The API servers.",
+        "The kube-apiserver on each control-plane node.",
         &API_SERVER_SETTINGS,
         &["kubernetes apiserver pkg/server/config.go"],
     ),
     optionals: &[&LIVENESS_FAILURES],
 };
 static LIVENESS_FAILURES: Optional = Optional {
-    entry: table("liveness-failures", "See its setting.", &LIVENESS_FAILURES_SETTING, &["kops upup/models/nodeup"]),
+    entry: table("liveness-failures", Optional::ABOUT, &LIVENESS_FAILURES_SETTING, &["kops upup/models/nodeup"]),
     word: "by-tool",
     absent: true,
 };
@@ -80,95 +82,119 @@ static LIVENESS_FAILURES_SETTING: [Setting; 1] = [count(
     ("liveness_failures", "probes"),
     (1, 1000),
     "8",
-    "Probes, 10 s apart, that a server without etcd fails before it is restarted.",
-    "kubeadm and kops from 1.31: 8; kops before: 3",
+    "Failed liveness probes, 10 s apart, after which the kubelet restarts an API server that cannot reach etcd \
+     (failureThreshold). `by-tool` uses the upgrade tool's default.",
+    "kubeadm, and kOps since 1.31, set failureThreshold to 8; older kOps sets 3",
 )];
 static API_SERVER_SETTINGS: [Setting; 6] = [
     span(
         "shutdown_delay",
         "\"0s\"",
-        "Serves on for this long after SIGTERM (--shutdown-delay-duration).",
+        "How long an API server keeps serving after SIGTERM (--shutdown-delay-duration).",
         "kubernetes apiserver pkg/server/config.go",
     ),
     dist(
         "listen",
         "{ uniform = [\"1s\", \"3s\"] }",
-        "Process start to open listener.",
-        estimate!("restarts of 1.20 on a 2-core machine took about 2 s"),
+        "Time from the start of kube-apiserver until it accepts connections.",
+        estimate!("kube-apiserver 1.20 took about 2 s to restart on a 2-core host"),
     ),
     dist(
         "ready",
         "{ uniform = [\"5s\", \"15s\"] }",
-        "Open listener to a green /readyz, with etcd at hand.",
-        estimate!("post-start hooks and informers of a small cluster, 5 to 20 s"),
+        "Time from kube-apiserver accepting connections until /readyz succeeds, provided that etcd is available.",
+        estimate!("post-start hooks and informer syncs take 5 to 20 s in a small cluster"),
     ),
     span(
         "grace",
         "\"30s\"",
-        "Longest time from SIGTERM to SIGKILL.",
-        "kubernetes pkg/apis/core/v1/defaults.go, the grace period of a static pod",
+        "Termination grace period of kube-apiserver: the maximum time from SIGTERM to SIGKILL.",
+        "kubernetes pkg/apis/core/v1/defaults.go: the default termination grace period, also used for static pods",
     ),
     flag(
         "liveness",
         "true",
-        "Whether the kubelet restarts a server whose etcd is out of reach for too long.",
+        "Whether kube-apiserver has a liveness probe, so that the kubelet restarts it when etcd stays unreachable.",
         "kubeadm and kops, kube-apiserver manifest: a liveness probe every 10 s",
     ),
     setting(
         "etcd_servers",
         Kind::Choice(&["own", "all"]),
         "\"own\"",
-        "--etcd-servers: the member beside it, or all of them, so that a server serves on while its own member is down.",
-        "kubeadm and kops name the member beside the server; Kubespray and an external etcd all members",
+        "etcd members that each API server uses (--etcd-servers). `own`: only the local member; `all`: every member, \
+         so the API server keeps working while its local member is down.",
+        "kubeadm and kOps list only the local etcd member; Kubespray and external etcd setups list all members",
     ),
 ];
 
 pub(super) static CONTROLLERS: Section = Section {
     entry: &table(
         "controllers",
-        "The controller manager, and leader election of the scheduler.",
+        "Settings of kube-controller-manager. The leader election settings also apply to kube-scheduler.",
         &CONTROLLERS_SETTINGS,
         &[ELECTION, NODES],
     ),
     optionals: &[&NODE_MONITOR_GRACE, &EVICTION, &RESTART],
 };
 static CONTROLLERS_SETTINGS: [Setting; 7] = [
-    period("node_monitor_period", "\"5s\"", "How often nodes' health is looked at.", NODES),
-    period("lease_duration", "\"15s\"", "A lease that was not renewed for this long may be taken.", ELECTION),
-    period("renew_deadline", "\"10s\"", "A leader that cannot renew for this long exits.", ELECTION),
-    period("retry_period", "\"2s\"", "Wait between two tries to take or renew the lease.", ELECTION),
+    period(
+        "node_monitor_period",
+        "\"5s\"",
+        "How often the node lifecycle controller checks node health (--node-monitor-period).",
+        NODES,
+    ),
+    period(
+        "lease_duration",
+        "\"15s\"",
+        "Time without renewal after which another candidate can take over the leader's Lease \
+         (--leader-elect-lease-duration).",
+        ELECTION,
+    ),
+    period(
+        "renew_deadline",
+        "\"10s\"",
+        "Time after which a leader that cannot renew its Lease exits (--leader-elect-renew-deadline).",
+        ELECTION,
+    ),
+    period(
+        "retry_period",
+        "\"2s\"",
+        "Interval between attempts to acquire or renew the leader Lease (--leader-elect-retry-period).",
+        ELECTION,
+    ),
     span(
         "toleration",
         "\"5m\"",
-        "How long pods stay bound to a node that is lost.",
+        "How long pods stay on a not-ready or unreachable node before they are evicted (default tolerationSeconds).",
         "kubernetes plugin/pkg/admission/defaulttolerationseconds/admission.go",
     ),
     span(
         "pod_eviction_timeout",
         "\"5m\"",
-        "How long after a node was last heard of its pods are deleted, for `eviction = \"timeout\"`.",
+        "Time after a node's last heartbeat at which its pods are deleted (--pod-eviction-timeout). Used with \
+         `eviction = \"timeout\"`.",
         NODES,
     ),
     dist(
         "cache_sync",
         "{ uniform = [\"1s\", \"3s\"] }",
-        "A new leader fills its caches for this long before its controllers act.",
+        "Time that a newly elected leader needs to sync its informer caches before its controllers start.",
         estimate!("1 to 3 s in a small cluster, 10 to 30 s at 5,000 nodes"),
     ),
 ];
 static NODE_MONITOR_GRACE: Optional = Optional {
-    entry: table("node-monitor-grace", "See its setting.", &NODE_MONITOR_GRACE_SETTING, &[NODES]),
+    entry: table("node-monitor-grace", Optional::ABOUT, &NODE_MONITOR_GRACE_SETTING, &[NODES]),
     word: "by-version",
     absent: true,
 };
 static NODE_MONITOR_GRACE_SETTING: [Setting; 1] = [period(
     "node_monitor_grace",
     "\"40s\"",
-    "A node that did not report for this long is Unknown.",
-    "kubernetes PR 126287: 40 s, from 1.32 50 s",
+    "Time without a heartbeat after which a node's Ready condition becomes Unknown (--node-monitor-grace-period).",
+    "kubernetes PR 126287: 40 s before 1.32, 50 s since",
 )];
 static EVICTION: Optional = Optional {
-    entry: table("eviction", "See its setting.", &EVICTION_SETTING, &[NODES]),
+    entry: table("eviction", Optional::ABOUT, &EVICTION_SETTING, &[NODES]),
     word: "by-version",
     absent: true,
 };
@@ -176,23 +202,24 @@ static EVICTION_SETTING: [Setting; 1] = [setting(
     "eviction",
     Kind::Choice(&["taints", "timeout"]),
     "\"taints\"",
-    "What takes pods off a lost node: a NoExecute taint and their toleration, or --pod-eviction-timeout.",
-    "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is on from 1.13",
+    "How pods are evicted from a failed node. `taints`: by a NoExecute taint, once their toleration expires; \
+     `timeout`: after --pod-eviction-timeout.",
+    "kubernetes pkg/features/kube_features.go: TaintBasedEvictions is enabled by default since 1.13",
 )];
 static RESTART: Optional = Optional {
-    entry: table("restart", "See its setting.", &RESTART_SETTING, &["kubernetes pkg/kubelet/kuberuntime"]),
+    entry: table("restart", Optional::ABOUT, &RESTART_SETTING, &["kubernetes pkg/kubelet/kuberuntime"]),
     word: "never",
     absent: false,
 };
 static RESTART_SETTING: [Setting; 1] = [dist(
     "restart",
     "{ uniform = [\"1s\", \"3s\"] }",
-    "A controller manager or scheduler that exits is back after this long.",
-    "kubernetes pkg/kubelet/kuberuntime: the first exit is restarted when the kubelet next looks",
+    "Time until kube-controller-manager or kube-scheduler is restarted after it exits.",
+    "kubernetes pkg/kubelet/kuberuntime: after its first exit, a container is restarted at the kubelet's next sync",
 )];
 
 pub(super) static ETCD_SECTION: Section = Section {
-    entry: &table("etcd", "etcd, one member on each master.", &ETCD_SETTINGS, &[ETCD]),
+    entry: &table("etcd", "The etcd cluster, with one member on each control-plane node.", &ETCD_SETTINGS, &[ETCD]),
     optionals: &[&PRE_VOTE, &FSYNC_BUSY],
 };
 /// Longest election time-out that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
@@ -202,71 +229,76 @@ static ETCD_SETTINGS: [Setting; 3] = [
         "heartbeat",
         Kind::Duration { min: Span::millis(1), max: Span::secs(10) },
         "\"100ms\"",
-        "--heartbeat-interval: one tick.",
+        "Interval between the etcd leader's heartbeats (--heartbeat-interval).",
         ETCD,
     ),
     setting(
         "election",
         Kind::Duration { min: Span::millis(5), max: MAX_ELECTION },
         "\"1s\"",
-        "--election-timeout; at least five heartbeats.",
+        "Time without a heartbeat after which an etcd follower starts an election (--election-timeout). Must be at \
+         least five times `heartbeat`.",
         ETCD,
     ),
     dist(
         "fsync",
         "{ lognormal = { median = \"1500us\", p99 = \"10ms\" } }",
-        "Time to make an entry durable.",
+        "Time for an etcd member to write a log entry to disk (WAL fsync latency).",
         "etcd op-guide/performance and hardware pages: under 10 ms at the 99th percentile on SSDs",
     ),
 ];
 static PRE_VOTE: Optional = Optional {
-    entry: table("pre-vote", "See its setting.", &PRE_VOTE_SETTING, &[ETCD]),
+    entry: table("pre-vote", Optional::ABOUT, &PRE_VOTE_SETTING, &[ETCD]),
     word: "by-version",
     absent: true,
 };
-static PRE_VOTE_SETTING: [Setting; 1] =
-    [flag("pre_vote", "true", "--pre-vote.", "etcd embed/config.go: off up to 3.4, on from 3.5")];
+static PRE_VOTE_SETTING: [Setting; 1] = [flag(
+    "pre_vote",
+    "true",
+    "Whether etcd runs a Raft pre-vote phase before each election (--pre-vote).",
+    "etcd embed/config.go: disabled up to 3.4, enabled since 3.5",
+)];
 
 static FSYNC_BUSY: Optional = Optional {
-    entry: table("fsync-busy", "See its setting.", &FSYNC_BUSY_SETTING, &["etcd op-guide/hardware"]),
+    entry: table("fsync-busy", Optional::ABOUT, &FSYNC_BUSY_SETTING, &["etcd op-guide/hardware"]),
     word: "none",
     absent: true,
 };
 static FSYNC_BUSY_SETTING: [Setting; 1] = [dist(
     "fsync_busy",
     "{ uniform = [\"10ms\", \"100ms\"] }",
-    "Time to make an entry durable while a container runtime makes, starts, removes or reclaims on any node: for \
-     members on the runtimes' own disk.",
-    "etcd op-guide/hardware and tuning: other processes' disk writes delay etcd's; ext4 data=ordered: an fsync waits \
-     for the running transaction. Members have disks of their own unless it is set",
+    "etcd's fsync latency while the container runtime on any node is creating, starting or cleaning up containers. \
+     Set it only if etcd shares a disk with the container runtimes.",
+    "etcd op-guide/hardware and tuning: disk writes by other processes delay etcd; ext4 data=ordered: an fsync waits \
+     for the running transaction; members have dedicated disks unless this is set",
 )];
 
 pub(super) static TIMINGS: Section = Section { entry: &TIMINGS_ENTRY, optionals: &[&PROXY_MIN_SYNC, &RECLAIM] };
 static PROXY_MIN_SYNC: Optional = Optional {
-    entry: table("proxy-min-sync", "See its setting.", &PROXY_MIN_SYNC_SETTING, &["kubernetes PR 92836"]),
+    entry: table("proxy-min-sync", Optional::ABOUT, &PROXY_MIN_SYNC_SETTING, &["kubernetes PR 92836"]),
     word: "by-version",
     absent: true,
 };
 static PROXY_MIN_SYNC_SETTING: [Setting; 1] = [span(
     "proxy_min_sync",
     "\"1s\"",
-    "kube-proxy's --iptables-min-sync-period.",
-    "kubernetes PR 92836: 0 s, from 1.20 1 s; kube-up and GKE set 10 s (cluster/gce/gci/configure-helper.sh)",
+    "Minimum interval between kube-proxy's rule syncs (--iptables-min-sync-period).",
+    "kubernetes PR 92836: 0 s before 1.20, 1 s since; kube-up and GKE set 10 s (cluster/gce/gci/configure-helper.sh)",
 )];
 static RECLAIM: Optional = Optional {
-    entry: table("reclaim", "See its setting.", &RECLAIM_SETTING, &["kubernetes pkg/kubelet/kubelet.go"]),
+    entry: table("reclaim", Optional::ABOUT, &RECLAIM_SETTING, &["kubernetes pkg/kubelet/kubelet.go"]),
     word: "by-version",
     absent: true,
 };
 static RECLAIM_SETTING: [Setting; 1] = [dist(
     "reclaim",
     "{ uniform = [\"500ms\", \"3s\"] }",
-    "From the sandbox's removal until the pod's resources are reclaimed.",
-    "kubernetes pkg/kubelet: 0.5 to 3 s by housekeeping, from 1.22 up to 1.1 s by the pod's worker",
+    "Time from the removal of a pod's sandbox until the kubelet has reclaimed the pod's resources.",
+    "kubernetes pkg/kubelet: 0.5 to 3 s through housekeeping; since 1.22, up to 1.1 s through the pod worker",
 )];
 static TIMINGS_ENTRY: Entry = table(
     "timings",
-    "Networks, disks and processes that no version fixes.",
+    "Network and component latencies that depend on the environment rather than on the Kubernetes version.",
     &TIMINGS_SETTINGS,
     &["kubernetes issue 124272", "kubernetes community sig-scalability/slos/pod_startup_latency.md"],
 );
@@ -274,78 +306,79 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
     dist(
         "network",
         "{ uniform = [\"100us\", \"900us\"] }",
-        "One-way delay between two hosts.",
-        estimate!("half a millisecond between zones of one region"),
+        "One-way network latency between two nodes.",
+        estimate!("about 0.5 ms between availability zones in one region"),
     ),
     dist(
         "watch",
         "{ uniform = [\"2ms\", \"20ms\"] }",
-        "From a commit until a watcher has heard, network excluded.",
-        estimate!("5 to 50 ms from the write to the watcher's reaction"),
+        "Time from an etcd commit until a watcher receives the event, excluding network latency.",
+        estimate!("5 to 50 ms from an API write until a watcher reacts"),
     ),
     dist(
         "reconcile",
         "{ uniform = [\"5ms\", \"50ms\"] }",
-        "A controller's time for one reconcile.",
-        estimate!("10 to 100 ms from a change to the endpoint slice"),
+        "Time that a controller needs to reconcile one object.",
+        estimate!("10 to 100 ms from a pod change to the EndpointSlice update"),
     ),
     dist(
         "scheduling",
         "{ uniform = [\"1ms\", \"5ms\"] }",
-        "One scheduling cycle.",
-        "kubernetes PR 115422: some 300 to 1,000 pods a second",
+        "Time that kube-scheduler needs to schedule one pod.",
+        "kubernetes PR 115422: about 300 to 1,000 pods per second",
     ),
     dist(
         "pod_worker",
         "{ uniform = [\"2ms\", \"50ms\"] }",
-        "From what a kubelet hears until its pod worker acts.",
-        estimate!("10 to 100 ms from deletion to SIGTERM"),
+        "Time from the kubelet receiving a pod update until its pod worker acts on it.",
+        estimate!("10 to 100 ms from a pod's deletion to SIGTERM"),
     ),
     dist(
         "sandbox",
         "{ uniform = [\"300ms\", \"1s\"] }",
-        "Sandbox and network set-up.",
-        "kubernetes issue 42000: 200 to 731 ms from scheduling to run, kubemark",
+        "Time to create a pod sandbox and set up its network.",
+        "kubernetes issue 42000: 200 to 731 ms from scheduled to running, measured with kubemark",
     ),
     dist(
         "container_start",
         "{ uniform = [\"100ms\", \"500ms\"] }",
-        "Creation and start of a container whose image is present.",
+        "Time to create and start a container whose image is already on the node.",
         "kubernetes community sig-scalability/slos/pod_startup_latency.md",
     ),
     dist(
         "sandbox_removal",
         "{ uniform = [\"50ms\", \"500ms\"] }",
-        "From the last container's exit until its network is gone.",
+        "Time from the exit of a pod's last container until its network is torn down.",
         "kubernetes pkg/kubelet/kuberuntime: the sandbox is stopped right after its containers",
     ),
     dist(
         "proxy_sync",
         "{ uniform = [\"30ms\", \"150ms\"] }",
-        "One sync of kube-proxy.",
-        estimate!("iptables mode with few services; issue 138073 shows 2.8 s at 139,000 endpoints"),
+        "Time that kube-proxy needs for one sync of its rules.",
+        estimate!("iptables mode with few Services; kubernetes issue 138073 reports 2.8 s with 139,000 endpoints"),
     ),
     dist(
         "proxy_start",
         "{ uniform = [\"2s\", \"5s\"] }",
-        "kube-proxy's start until its first sync is done.",
-        "kubernetes issues 75360 and 76376: some 3 s",
+        "Time from the start of kube-proxy until its first rule sync completes.",
+        "kubernetes issues 75360 and 76376: about 3 s",
     ),
     dist(
         "kubelet_start",
         "{ uniform = [\"1s\", \"4s\"] }",
-        "A restarted kubelet's start until it runs its pod workers.",
-        estimate!("1 to 5 s until the node is registered"),
+        "Time from a kubelet restart until its pod workers are running.",
+        estimate!("a kubelet takes 1 to 5 s to register its node"),
     ),
     setting(
         "kubelets_started",
         Kind::Choice(&["apart", "together"]),
         "\"apart\"",
-        "Whether the kubelets that run at the start were started at one moment: then their status batches (10 s) and \
-         collections of garbage (1 min) come at the same time.",
-        "kubernetes pkg/kubelet: both periods count from the process's start",
+        "Whether the cluster's initial kubelets were started at different times (`apart`) or at once (`together`). \
+         If together, their status syncs (every 10 s) and garbage collections (every minute) coincide.",
+        "kubernetes pkg/kubelet: both periods are measured from the start of the kubelet process",
     ),
 ];
 
 /// What the default of etcd's version rests on.
-pub(super) const ETCD_VERSION_SOURCE: &str = "kubernetes cmd/kubeadm/app/constants/constants.go, by Kubernetes version";
+pub(super) const ETCD_VERSION_SOURCE: &str =
+    "kubernetes cmd/kubeadm/app/constants/constants.go: kubeadm's etcd version for this Kubernetes version";

@@ -27,17 +27,19 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<ReadPool> {
         let name = name_item.name().unwrap_or_default().to_owned();
         let fields = Fields::read(&POOL, &mut reader);
         let machines = MACHINES.read_or(&reader.optional("machine"), lower.cloud.map(Cloud::machine));
-        lower.chose("machines", &machines);
+        lower.chose("instances", &machines);
         let groups = NODE_GROUPS.read_or(&reader.optional("group"), lower.cloud.map(Cloud::group));
-        lower.chose("groups of machines", &groups);
+        lower.chose("node groups", &groups);
         let place = reader.place();
         reader.finish();
         if let Some(first) = pools.iter().position(|pool| !name.is_empty() && pool.spec.name == name) {
-            let problem = Problem::error(code::DUPLICATE, format!("two pools are called `{name}`"), name_item.place());
-            lower.problems.report(problem.label(places[first], "the first one"));
+            let problem =
+                Problem::error(code::DUPLICATE, format!("duplicate node pool name `{name}`"), name_item.place());
+            lower.problems.report(problem.label(places[first], "first defined here"));
         }
         if RESERVED.contains(&name.as_str()) {
-            let message = format!("a pool cannot be called `{name}`: labels such as `master-1` are the masters' own");
+            let message =
+                format!("a node pool cannot be named `{name}`: `master`, `masters` and `cluster` are reserved names");
             lower.problems.report(Problem::error(code::VALUE, message, name_item.place()));
         }
         lower.page.header("[[node_pool]]");
@@ -61,7 +63,7 @@ fn size(lower: &Lower<'_>, fields: &Fields, place: Place) -> Option<(u32, u32)> 
         (least, Some(most)) if least.unwrap_or(1) <= most => Some((least.unwrap_or(1), most)),
         (None, None) => None,
         (Some(_), Some(_)) | (None, Some(_)) | (Some(_), None) => {
-            let message = "`min_size` needs a `max_size` that is not below it";
+            let message = "`min_size` requires a `max_size` that is at least as large";
             let place = fields.given("min_size").unwrap_or(place);
             lower.problems.report(Problem::error(code::VALUE, message, place));
             None

@@ -8,70 +8,70 @@ const NODE_TYPE: &str = "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go:
 
 /// `[[node_pool]]`, its name and machine aside.
 pub(super) static POOL: Section = Section {
-    entry: &table("node-pool", "A group of equal worker machines.", &POOL_SETTINGS, &[NODE_TYPE]),
+    entry: &table("node-pool", "A pool of identical worker nodes.", &POOL_SETTINGS, &[NODE_TYPE]),
     optionals: &[&MIN_SIZE, &MAX_SIZE],
 };
 static POOL_SETTINGS: [Setting; 8] = [
     count(
-        ("count", "machines"),
+        ("count", "nodes"),
         (1, u32::MAX as u64),
         "2",
-        "Machines; all pools and masters together at most 100,000.",
+        "Number of nodes in the pool. The whole cluster, including the control plane, can have at most 100,000.",
         "kops create cluster: two nodes",
     ),
     count(
         ("zones", "zones"),
         (1, 100),
         "3",
-        "Failure domains they are spread over, in turn.",
+        "Number of availability zones that the pool's nodes are spread over, round-robin.",
         "kops docs/operations/high_availability.md",
     ),
     resource(
         ("cpu", Resource::Cpu, MACHINE_RARE),
         (1, 1_000_000),
         "2000",
-        "CPU that pods may request on a machine.",
+        "Allocatable CPU of each node in the pool.",
         NODE_TYPE,
     ),
     resource(
         ("memory", Resource::Memory, MACHINE_RARE),
         (1, 100_000_000),
         "3800",
-        "Memory that pods may request on a machine.",
-        "a t2.medium's 4 GiB less what Linux keeps and the kubelet's eviction threshold of 100 MiB",
+        "Allocatable memory of each node in the pool.",
+        "the 4 GiB of a t2.medium, minus memory used by Linux and the kubelet's 100 MiB eviction threshold",
     ),
     count(
         ("max_pods", "pods"),
         (1, 10_000),
         "110",
-        "Most pods a machine takes.",
+        "Maximum number of pods per node (the kubelet's maxPods).",
         "kubernetes pkg/kubelet/apis/config/v1beta1/defaults.go",
     ),
     flag(
         "upgrade",
         "true",
-        "Whether the plan upgrades it; a pool of clients is left alone.",
-        "rollproof: a plan is about the whole cluster unless it says otherwise",
+        "Whether the upgrade includes this node pool. Set it to false for a pool that only hosts simulated clients.",
+        "rollproof's choice: an upgrade covers the whole cluster by default",
     ),
     flag(
         "runs_apps",
         "true",
-        "Whether apps without a pool of their own run here.",
-        "kubernetes: a pod without a node selector runs anywhere",
+        "Whether workloads that do not set `pool` can be scheduled in this node pool.",
+        "kubernetes: a pod without a nodeSelector can run on any node",
     ),
     flag(
         "in_load_balancer",
         "true",
-        "Whether its nodes are targets of external load balancers.",
-        "kubernetes cloud-provider controllers/service: all workers",
+        "Whether the pool's nodes are registered as targets of external load balancers.",
+        "kubernetes cloud-provider controllers/service: all worker nodes are targets",
     ),
 ];
 
 /// `machine` of masters and pools.
 pub(super) static MACHINES: Presets = Presets {
-    about: "How a group's machines start and stop.",
+    about: "Start-up and shutdown behaviour of the instances (VMs) that the nodes run on.",
     all: &[&EC2, &IMAGE, &GCE, &AZURE, &IN_PLACE],
-    source: "rollproof: kops on AWS, binaries downloaded at boot",
+    source: "rollproof's choice: kOps on AWS, with binaries downloaded at boot",
 };
 
 struct Machine {
@@ -86,15 +86,31 @@ struct Machine {
 const fn machine(own: &Machine) -> [Setting; 6] {
     let source = own.source;
     [
-        dist("shutdown", own.shutdown, "From the request to terminate until the machine is off.", source),
-        dist("launch", own.launch, "From its end until its group has launched the next.", source),
-        dist("boot", own.boot, "From launch until the kubelet runs.", source),
-        dist("join", own.join, "From the kubelet's start until the node, once registered, is Ready.", source),
-        dist("volume_attach", own.volume_attach, "Masters: from launch until etcd's volume is attached.", source),
+        dist(
+            "shutdown",
+            own.shutdown,
+            "Time from the request to terminate an instance until it is powered off.",
+            source,
+        ),
+        dist(
+            "launch",
+            own.launch,
+            "Time from an instance's termination until its node group launches a replacement.",
+            source,
+        ),
+        dist("boot", own.boot, "Time from an instance's launch until its kubelet is running.", source),
+        dist("join", own.join, "Time from the kubelet's start until the node is registered and Ready.", source),
+        dist(
+            "volume_attach",
+            own.volume_attach,
+            "Time from the launch of a control-plane instance until its etcd volume is attached.",
+            source,
+        ),
         flag(
             "closes_sockets",
             "true",
-            "Whether a machine that stops closes its sockets, or just falls silent.",
+            "Whether an instance closes its TCP connections when it shuts down. If false, peers get no response and \
+             time out.",
             "systemd stops services, which closes their sockets, before it stops the network",
         ),
     ]
@@ -103,14 +119,16 @@ const fn machine(own: &Machine) -> [Setting; 6] {
 static EC2: Section = Section {
     entry: &table(
         "ec2",
-        "An EC2 machine of kops in an auto-scaling group that downloads its binaries at boot.",
+        "An EC2 instance that kOps runs in an Auto Scaling group and that downloads its binaries at boot.",
         &EC2_SETTINGS,
-        &["kubernetes/kops issue 6349: masters back after 2 to 3 minutes", "kops nodeup"],
+        &["kubernetes/kops issue 6349: control-plane nodes returned after 2 to 3 minutes", "kops nodeup"],
     ),
     optionals: &[&SHUTDOWN_GRACE],
 };
 static EC2_SETTINGS: [Setting; 6] = machine(&Machine {
-    source: estimate!("EC2 boots in 20 to 60 s, nodeup takes 60 to 150 s; kops issue 6349 saw 2 to 3 minutes in all"),
+    source: estimate!(
+        "EC2 boots in 20 to 60 s and kOps nodeup takes 60 to 150 s; kops issue 6349 reports 2 to 3 minutes in total"
+    ),
     shutdown: "{ uniform = [\"5s\", \"30s\"] }",
     launch: "{ uniform = [\"10s\", \"40s\"] }",
     boot: "{ lognormal = { median = \"110s\", p99 = \"3m20s\" } }",
@@ -121,14 +139,14 @@ static EC2_SETTINGS: [Setting; 6] = machine(&Machine {
 static IMAGE: Section = Section {
     entry: &table(
         "ec2-image",
-        "An EC2 machine that boots from an image with everything on it.",
+        "An EC2 instance that boots from an image with all binaries preinstalled.",
         &IMAGE_SETTINGS,
         &[EC2_BOOTS],
     ),
     optionals: &[&SHUTDOWN_GRACE],
 };
-const EC2_BOOTS: &str = "awslabs/amazon-eks-ami issue 1099: registered 28 to 39 s after the request; \
-                         aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
+const EC2_BOOTS: &str = "awslabs/amazon-eks-ami issue 1099: nodes register 28 to 39 s after the launch request; \
+     aws/karpenter-provider-aws issues 3102 and 6128: Ready after 70 to 100 s";
 static IMAGE_SETTINGS: [Setting; 6] = machine(&Machine {
     source: EC2_BOOTS,
     shutdown: "{ uniform = [\"5s\", \"30s\"] }",
@@ -139,11 +157,11 @@ static IMAGE_SETTINGS: [Setting; 6] = machine(&Machine {
 });
 
 static GCE: Section = Section {
-    entry: &table("gce", "A machine of Compute Engine, as GKE makes it.", &GCE_SETTINGS, &[GCE_BOOTS]),
+    entry: &table("gce", "A Compute Engine instance, as provisioned by GKE.", &GCE_SETTINGS, &[GCE_BOOTS]),
     optionals: &[&SHUTDOWN_GRACE],
 };
-const GCE_BOOTS: &str =
-    "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE usually 3 to 4 minutes from the request until pods run";
+const GCE_BOOTS: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: on GCE, usually 3 to 4 minutes from a \
+    scale-up request until pods run";
 static GCE_SETTINGS: [Setting; 6] = machine(&Machine {
     source: GCE_BOOTS,
     shutdown: "{ uniform = [\"5s\", \"30s\"] }",
@@ -154,11 +172,16 @@ static GCE_SETTINGS: [Setting; 6] = machine(&Machine {
 });
 
 static AZURE: Section = Section {
-    entry: &table("azure", "A machine of an Azure scale set, as AKS makes it.", &AZURE_SETTINGS, &[AZURE_BOOTS]),
+    entry: &table(
+        "azure",
+        "An instance in an Azure Virtual Machine Scale Set, as provisioned by AKS.",
+        &AZURE_SETTINGS,
+        &[AZURE_BOOTS],
+    ),
     optionals: &[&SHUTDOWN_GRACE],
 };
-const AZURE_BOOTS: &str = "Azure/AKS issue 1898: a node takes some 5 minutes; AKS documentation: the same is promised for pods \
-                           that wait for one";
+const AZURE_BOOTS: &str = "Azure/AKS issue 1898: adding a node takes about 5 minutes; AKS documentation gives the \
+    same time for pods that wait for a new node";
 static AZURE_SETTINGS: [Setting; 6] = machine(&Machine {
     source: AZURE_BOOTS,
     shutdown: "{ uniform = [\"5s\", \"30s\"] }",
@@ -171,14 +194,14 @@ static AZURE_SETTINGS: [Setting; 6] = machine(&Machine {
 static IN_PLACE: Section = Section {
     entry: &table(
         "in-place",
-        "A machine whose processes are stopped and started where they are.",
+        "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
         &IN_PLACE_SETTINGS,
-        &["rollproof: processes of Kubernetes 1.20.2 on a 2-core Linux machine"],
+        &["rollproof's estimate: based on Kubernetes 1.20.2 processes on a 2-core Linux host"],
     ),
     optionals: &[&SHUTDOWN_GRACE],
 };
 static IN_PLACE_SETTINGS: [Setting; 6] = machine(&Machine {
-    source: "rollproof: processes of Kubernetes 1.20.2 stopped for 5 s on a 2-core Linux machine",
+    source: "rollproof's estimate: based on stopping Kubernetes 1.20.2 processes for 5 s on a 2-core Linux host",
     shutdown: "{ uniform = [\"200ms\", \"2s\"] }",
     launch: "\"5s\"",
     boot: "{ uniform = [\"1s\", \"3s\"] }",
@@ -187,55 +210,50 @@ static IN_PLACE_SETTINGS: [Setting; 6] = machine(&Machine {
 });
 
 static SHUTDOWN_GRACE: Optional = Optional {
-    entry: table(
-        "shutdown-grace",
-        "See its setting.",
-        &SHUTDOWN_GRACE_SETTING,
-        &["kubernetes pkg/kubelet/nodeshutdown"],
-    ),
+    entry: table("shutdown-grace", Optional::ABOUT, &SHUTDOWN_GRACE_SETTING, &["kubernetes pkg/kubelet/nodeshutdown"]),
     word: "by-tool",
     absent: true,
 };
 static SHUTDOWN_GRACE_SETTING: [Setting; 1] = [span(
     "shutdown_grace",
     "\"20s\"",
-    "How long a machine that is told to stop waits for its pods: the kubelet's shutdownGracePeriod less that of critical \
-     pods; 0s for no wait.",
-    "kubelets wait for nobody by default; kops sets 30 s, 10 s of them for critical pods, from 1.23 \
+    "How long a node delays its shutdown for pods to terminate (shutdownGracePeriod minus \
+     shutdownGracePeriodCriticalPods); 0s disables the wait. `by-tool` uses the upgrade tool's default.",
+    "graceful node shutdown is off by default; since 1.23, kOps sets 30 s, of which 10 s is for critical pods \
      (pkg/model/components/kubelet.go; not with the AWS VPC CNI)",
 )];
 
 static MIN_SIZE: Optional = Optional {
-    entry: table("min-size", "See its setting.", &MIN_SIZE_SETTING, &[AUTOSCALER]),
+    entry: table("min-size", Optional::ABOUT, &MIN_SIZE_SETTING, &[AUTOSCALER]),
     word: "none",
     absent: true,
 };
 static MIN_SIZE_SETTING: [Setting; 1] = [count(
-    ("min_size", "machines"),
+    ("min_size", "nodes"),
     (0, 100_000),
     "1",
-    "Fewest machines that a cluster-autoscaler leaves; with `max_size` it minds the group at all.",
+    "Minimum number of nodes that the Cluster Autoscaler keeps in the pool. Requires `max_size`.",
     AUTOSCALER,
 )];
 static MAX_SIZE: Optional = Optional {
-    entry: table("max-size", "See its setting.", &MAX_SIZE_SETTING, &[AUTOSCALER]),
+    entry: table("max-size", Optional::ABOUT, &MAX_SIZE_SETTING, &[AUTOSCALER]),
     word: "none",
     absent: true,
 };
 static MAX_SIZE_SETTING: [Setting; 1] = [count(
-    ("max_size", "machines"),
+    ("max_size", "nodes"),
     (1, 100_000),
     "10",
-    "Most machines that a cluster-autoscaler gives the group; without it the group has none.",
+    "Maximum number of nodes that the Cluster Autoscaler can scale the pool to. If unset, the pool is not autoscaled.",
     AUTOSCALER,
 )];
 const AUTOSCALER: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
 
 /// `group` of masters and pools.
 pub(super) static NODE_GROUPS: Presets = Presets {
-    about: "How a group launches its machines, looks after them and shrinks.",
+    about: "How the cloud's node group launches, health-checks and scales in its instances.",
     all: &[&AUTO_SCALING_GROUP, &MANAGED_NODE_GROUP, &INSTANCE_GROUP, &SCALE_SET],
-    source: "rollproof: kops on AWS",
+    source: "rollproof's choice: kOps on AWS",
 };
 
 struct NodeGroup {
@@ -252,56 +270,63 @@ const fn node_group(own: &NodeGroup) -> [Setting; 7] {
         flag(
             "zone_fallback",
             own.fallback.0,
-            "Whether a launch that finds no capacity in its zone goes to another. Masters never do: the volume of etcd \
-             is in one zone.",
+            "Whether an instance is launched in another zone when its own zone has no capacity. Never applies to \
+             control-plane nodes, whose etcd volumes are zonal.",
             own.fallback.1,
         ),
         period(
             "retry",
             own.retry,
-            "Wait before a launch that was refused is asked for again; it doubles each time.",
+            "Initial delay before the node group retries a failed instance launch. The delay doubles with each \
+             attempt.",
             own.retry_source,
         ),
-        period("retry_longest", "\"5m\"", "Longest such wait.", estimate!("groups try every few minutes for ever")),
+        period(
+            "retry_longest",
+            "\"5m\"",
+            "Maximum delay between retries of a failed instance launch.",
+            estimate!("node groups retry every few minutes, indefinitely"),
+        ),
         setting(
             "health_check",
             Kind::Choice(&["none", "boot"]),
             "\"none\"",
-            "What the group asks about its machines: nothing; or whether one that was launched, restarted or lost its \
-             power is up after `health_grace`. One that is not is terminated and replaced. A group knows nothing of \
-             kubelets.",
+            "The node group's instance health check. With `boot`, an instance that is not running `health_grace` \
+             after a launch, restart or power loss is terminated and replaced. Kubelet health is not checked.",
             own.health_source,
         ),
         period(
             "health_grace",
             "\"5m\"",
-            "Time that a machine has until it is looked at.",
+            "Time after an instance's launch, restart or power loss before the node group checks its health.",
             "Amazon EC2 Auto Scaling, health check grace period: 300 s in the console",
         ),
         setting(
             "scale_in",
             Kind::Choice(&["oldest-template", "oldest", "newest"]),
             own.scale_in.0,
-            "Whom it terminates when it shrinks by itself: in the zone with most machines the one with the oldest \
-             template, the oldest, or the newest.",
+            "Which instance the node group terminates when it scales in: the one with the oldest launch template, \
+             the oldest or the newest, from the zone with the most instances.",
             own.scale_in.1,
         ),
         flag(
             "rebalance",
             own.rebalance.0,
-            "Whether it evens out its zones by itself: where one has two machines fewer than another it launches one \
-             there, and then terminates one of the fullest zone, with its pods and past their budgets.",
+            "Whether the node group rebalances zones. If one zone has two instances fewer than another, the group \
+             launches one there and terminates one in the largest zone, ignoring PodDisruptionBudgets.",
             own.rebalance.1,
         ),
     ]
 }
 
-const OFF: &str = "rollproof: off, so that what a fault lets last is not cut short; Auto Scaling groups have it on";
+const OFF: &str = "rollproof's choice: off, so that automatic replacement does not shorten injected faults; real Auto \
+    Scaling groups enable it";
 
 static AUTO_SCALING_GROUP: Section = Section {
     entry: &table(
         "auto-scaling-group",
-        "An Auto Scaling group of AWS: other zones when one has no capacity, the oldest template goes first.",
+        "An AWS Auto Scaling group. It uses other zones when one has no capacity, and first terminates instances \
+         with the oldest launch template.",
         &AUTO_SCALING_GROUP_SETTINGS,
         &[
             "Amazon EC2 Auto Scaling, Availability Zone distribution",
@@ -312,14 +337,20 @@ static AUTO_SCALING_GROUP: Section = Section {
 };
 static AUTO_SCALING_GROUP_SETTINGS: [Setting; 7] = auto_scaling((
     "false",
-    "rollproof: off, as the preset stands for other tools' groups, too; Auto Scaling groups have it on",
+    "rollproof's choice: off, because this preset also models other tools' node groups; real Auto Scaling groups \
+     rebalance zones",
 ));
 static MANAGED_NODE_GROUP_SETTINGS: [Setting; 7] = auto_scaling(("true", REBALANCES));
 const fn auto_scaling(rebalance: (&'static str, &'static str)) -> [Setting; 7] {
     node_group(&NodeGroup {
-        fallback: ("true", "Amazon EC2 Auto Scaling, Availability Zone distribution: it launches in another zone"),
+        fallback: (
+            "true",
+            "Amazon EC2 Auto Scaling, Availability Zone distribution: a failed launch is retried in another zone",
+        ),
         retry: "\"30s\"",
-        retry_source: estimate!("activities that fail follow each other at some 30 s to minutes in its history"),
+        retry_source: estimate!(
+            "Auto Scaling activity histories show failed launches from about 30 s to minutes apart"
+        ),
         scale_in: ("\"oldest-template\"", "Amazon EC2 Auto Scaling, default termination policy"),
         health_source: OFF,
         rebalance,
@@ -329,7 +360,7 @@ const fn auto_scaling(rebalance: (&'static str, &'static str)) -> [Setting; 7] {
 static MANAGED_NODE_GROUP: Section = Section {
     entry: &table(
         "managed-node-group",
-        "The Auto Scaling group of an EKS managed node group, whose rebalancing nobody can turn off.",
+        "The Auto Scaling group of an EKS managed node group, in which zone rebalancing cannot be disabled.",
         &MANAGED_NODE_GROUP_SETTINGS,
         &["Amazon EC2 Auto Scaling, Availability Zone distribution", REBALANCES],
     ),
@@ -340,25 +371,28 @@ const REBALANCES: &str = "aws/containers-roadmap issue 1453";
 static INSTANCE_GROUP: Section = Section {
     entry: &table(
         "instance-group",
-        "A managed instance group of Compute Engine, one for each zone as GKE makes them.",
+        "A Compute Engine managed instance group. GKE creates one per zone.",
         &INSTANCE_GROUP_SETTINGS,
-        &["Compute Engine, Working with managed instances", "GKE, Regional clusters: a group in each zone"],
+        &["Compute Engine, Working with managed instances", "GKE, Regional clusters: one instance group per zone"],
     ),
     optionals: &[&ZONE_CAPACITY],
 };
 static INSTANCE_GROUP_SETTINGS: [Setting; 7] = node_group(&NodeGroup {
-    fallback: ("false", "GKE: the group of a zone launches in its zone"),
+    fallback: ("false", "GKE: each instance group launches instances only in its own zone"),
     retry: "\"15s\"",
-    retry_source: estimate!("a group tries again with exponential back-off; its first pauses are short"),
-    scale_in: ("\"newest\"", estimate!("the choice is the group's own and not documented; GKE names the machine")),
+    retry_source: estimate!("managed instance groups retry with exponential backoff, starting with short delays"),
+    scale_in: (
+        "\"newest\"",
+        estimate!("the scale-in order of managed instance groups is not documented; GKE selects the instance itself"),
+    ),
     health_source: "Compute Engine, autohealing: off unless a health check is configured; GKE repairs nodes itself",
-    rebalance: ("false", "GKE, Regional clusters: each zone has a group of its own"),
+    rebalance: ("false", "GKE, Regional clusters: each zone has its own instance group"),
 });
 
 static SCALE_SET: Section = Section {
     entry: &table(
         "scale-set",
-        "A virtual machine scale set of Azure over fixed zones.",
+        "An Azure Virtual Machine Scale Set that spans a fixed set of zones.",
         &SCALE_SET_SETTINGS,
         &["Azure, Custom scale-in policies of scale sets", "AKS troubleshooting, ZonalAllocationFailed"],
     ),
@@ -367,44 +401,45 @@ static SCALE_SET: Section = Section {
 static SCALE_SET_SETTINGS: [Setting; 7] = node_group(&NodeGroup {
     fallback: ("false", "AKS troubleshooting, ZonalAllocationFailed and AllocationFailed: the request fails"),
     retry: "\"60s\"",
-    retry_source: estimate!("a scale set fails the request, and AKS tries it again"),
+    retry_source: estimate!("a scale set fails the launch request, and AKS retries it"),
     scale_in: ("\"newest\"", "Azure, scale-in policy Default: balance the zones, then the highest instance id"),
     health_source: "Azure, automatic instance repairs: off by default",
     rebalance: ("false", "Azure, scale sets over zones: automatic zone balance is off by default"),
 });
 
 static ZONE_CAPACITY: Optional = Optional {
-    entry: table("zone-capacity", "See its setting.", &ZONE_CAPACITY_SETTING, &["rollproof"]),
+    entry: table("zone-capacity", Optional::ABOUT, &ZONE_CAPACITY_SETTING, &["rollproof"]),
     word: "unlimited",
     absent: true,
 };
 static ZONE_CAPACITY_SETTING: [Setting; 1] = [count(
-    ("zone_capacity", "machines"),
+    ("zone_capacity", "instances"),
     (1, 100_000),
     "10",
-    "Machines of the group that each zone has room for.",
-    "rollproof: nobody promises capacity; without a number there is always some",
+    "Maximum number of the node group's instances that the cloud has capacity for in each zone.",
+    "rollproof's choice: clouds publish no capacity figure, so capacity is unlimited unless configured",
 )];
 
 /// `[cluster.cloud]`.
 pub(super) static CLOUD: Section = Section {
     entry: &table(
         "cloud",
-        "The account that the machines belong to.",
+        "The cloud account that the cluster's instances run in.",
         &[],
         &["AWS Service Quotas; Compute Engine quotas"],
     ),
     optionals: &[&QUOTA],
 };
 static QUOTA: Optional = Optional {
-    entry: table("quota", "See its setting.", &QUOTA_SETTING, &["AWS Service Quotas; Compute Engine quotas"]),
+    entry: table("quota", Optional::ABOUT, &QUOTA_SETTING, &["AWS Service Quotas; Compute Engine quotas"]),
     word: "unlimited",
     absent: true,
 };
 static QUOTA_SETTING: [Setting; 1] = [count(
-    ("quota", "machines"),
+    ("quota", "instances"),
     (1, 200_000),
     "10",
-    "Machines that the account may run at a time, masters among them, those that shut down counted until they are off.",
-    "rollproof: quotas differ by account; without a number none is in the way",
+    "Maximum number of instances that the cloud account can run at once, including control-plane nodes and instances \
+     that are still shutting down.",
+    "rollproof's choice: quotas differ between accounts, so there is none unless configured",
 )];

@@ -13,33 +13,39 @@ use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 pub(super) static PROBE_CLIENT: Section = Section {
     entry: &table(
         "probe",
-        "A measuring client of the control plane: it sends requests at its own pace and keeps count of their ends. An \
-         instrument: it costs events, and its requests load what they measure.",
+        "A synthetic probe: a client that sends requests to etcd or the API server and records the results. It adds \
+         simulation events and control-plane load.",
         &PROBE_CLIENT_SETTINGS,
         &[OURS],
     ),
     optionals: &[&IN_FLIGHT_MAX, &UNTIL],
 };
-const OURS: &str = "rollproof: an instrument, which no version fixes";
+const OURS: &str = "rollproof's choice: synthetic probes have no upstream default";
 static PROBE_CLIENT_SETTINGS: [Setting; 5] = [
-    period("interval", "\"50ms\"", "How long it sleeps between two requests.", OURS),
+    period("interval", "\"50ms\"", "How long the synthetic probe sleeps between requests.", OURS),
     dist(
         "overhead",
         "\"0s\"",
-        "What starting a request takes it beside the sleep: a loop of a script keeps a slower pace than its sleeps.",
+        "Extra time that the synthetic probe needs to start each request, in addition to `interval`, as in a shell \
+         loop.",
         OURS,
     ),
-    dist("reaction", "\"0s\"", "From an answer's arrival until the client has noted its time.", OURS),
+    dist(
+        "reaction",
+        "\"0s\"",
+        "Delay between a response's arrival and the moment the synthetic probe records it.",
+        OURS,
+    ),
     period(
         "timeout",
         "\"10s\"",
-        "A request without an answer fails after this long.",
-        estimate!("longer than etcd's 7 s"),
+        "Time after which an unanswered synthetic probe request counts as failed.",
+        estimate!("longer than etcd's own 7 s request timeout"),
     ),
-    span("from", "\"0s\"", "When it begins, from the start of the run.", OURS),
+    span("from", "\"0s\"", "Time at which the synthetic probe starts, from the start of the run.", OURS),
 ];
 static IN_FLIGHT_MAX: Optional = Optional {
-    entry: table("in-flight-max", "See its setting.", &IN_FLIGHT_MAX_SETTING, &[OURS]),
+    entry: table("in-flight-max", Optional::ABOUT, &IN_FLIGHT_MAX_SETTING, &[OURS]),
     word: "none",
     absent: true,
 };
@@ -47,12 +53,17 @@ static IN_FLIGHT_MAX_SETTING: [Setting; 1] = [super::record::count(
     ("in_flight_max", "requests"),
     (1, 1_000_000),
     "100",
-    "Most requests under way; at the limit it waits until one ends.",
+    "Maximum number of in-flight requests. At this limit, the synthetic probe waits for one to finish.",
     OURS,
 )];
 static UNTIL: Optional =
-    Optional { entry: table("until", "See its setting.", &UNTIL_SETTING, &[OURS]), word: "end", absent: true };
-static UNTIL_SETTING: [Setting; 1] = [span("until", "\"1h\"", "When it ends, from the start of the run.", OURS)];
+    Optional { entry: table("until", Optional::ABOUT, &UNTIL_SETTING, &[OURS]), word: "end", absent: true };
+static UNTIL_SETTING: [Setting; 1] = [span(
+    "until",
+    "\"1h\"",
+    "Time at which the synthetic probe stops, from the start of the run. `end` means the end of the run.",
+    OURS,
+)];
 
 /// Names of kinds.
 pub(super) const KINDS: [(&str, ProbeKind); 2] = [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
@@ -82,7 +93,7 @@ fn one(
     reader.finish();
     let name = name_item.name()?.to_owned();
     if before.iter().any(|probe| probe.name == name) {
-        let message = format!("two probes are called `{name}`");
+        let message = format!("duplicate synthetic probe name `{name}`");
         lower.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
     }
     let kind = kind_item.choice(&KINDS)?;
@@ -112,16 +123,18 @@ fn target(lower: &Lower<'_>, item: &Item<'_>, kind: ProbeKind, spec: &Spec) -> O
         (EACH_MEMBER, _) => Some(ProbeTarget::EachMember),
         (LOAD_BALANCER, ProbeKind::ApiWrite) => Some(ProbeTarget::LoadBalancer),
         (LOAD_BALANCER, ProbeKind::EtcdPut) => {
-            let message = "etcd members have no load balancer in front of them";
-            let help = format!("ask `{EACH_MEMBER}`, or one master");
+            let message = "an `etcd-put` probe cannot target `load-balancer`: etcd members have no load balancer";
+            let help = format!("set `target` to `{EACH_MEMBER}`, or to a control-plane node such as `master-1`");
             lower.problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
             None
         }
         (label, _) => match Target::resolve(label, Aim::Master, spec) {
             Ok(Target::Master(master)) => Some(ProbeTarget::Master(master)),
             Ok(_) | Err(_) => {
-                let message = format!("`{label}` is nobody whom a probe can ask");
-                let help = format!("ask `{EACH_MEMBER}`, `{LOAD_BALANCER}`, or a master such as `master-1`");
+                let message = format!("`{label}` is not a valid target for a synthetic probe");
+                let help = format!(
+                    "set `target` to `{EACH_MEMBER}`, `{LOAD_BALANCER}`, or a control-plane node such as `master-1`"
+                );
                 lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
                 None
             }
@@ -164,8 +177,8 @@ mod tests {
     fn etcd_behind_a_load_balancer_and_masters_that_are_not_there_are_refused() {
         for (kind, target, says) in [
             ("etcd-put", "load-balancer", "no load balancer"),
-            ("api-write", "master-9", "nobody whom a probe can ask"),
-            ("api-write", "workers-1", "nobody whom a probe can ask"),
+            ("api-write", "master-9", "not a valid target for a synthetic probe"),
+            ("api-write", "workers-1", "not a valid target for a synthetic probe"),
         ] {
             let text = format!("[[probe]]\nname = \"p\"\nkind = \"{kind}\"\ntarget = \"{target}\"\n");
             let refused = with(&text).expect_err("it is wrong");

@@ -35,20 +35,23 @@ fn one(lower: &mut Lower<'_>, mut reader: Reader<'_>, apps: &[ReadApp<'_>], befo
     }
     let (name, at) = (app_item.string()?, at.span()?);
     let known = apps.iter().map(|app| app.spec.name.as_str());
-    let index = reference(lower.problems, &app_item, name, "app", known)?;
+    let index = reference(lower.problems, &app_item, name, "workload", known)?;
     let app = AppId::from_index(index);
     if before.iter().any(|rollout| rollout.asked.app == app) {
-        let message = format!("two rollouts of `{name}`: a second new version is not modelled");
+        let message = format!("workload `{name}` has two rollouts; only one `[[rollout]]` per workload is supported");
         lower.problems.report(Problem::error(code::DUPLICATE, message, app_item.place()));
     }
     let spec = &apps[index].spec;
     if spec.is_daemon() || spec.is_stateful() || spec.keeper != Keeper::Controller {
-        let message = format!("`{name}` is no Deployment: delivery tools bring new versions of Deployments only");
+        let message = format!("workload `{name}` is not a Deployment; `[[rollout]]` supports only Deployments");
         lower.problems.report(Problem::error(code::VALUE, message, app_item.place()));
     }
     if apps[index].spec.restart_at.is_some() {
-        let message = format!("`{name}` has a rollout and `restart_at`, which would make two new versions");
-        let help = "keep one of them";
+        let message = format!(
+            "workload `{name}` has both a `[[rollout]]` and `restart_at`; only one new version per workload is \
+             supported"
+        );
+        let help = "remove either the `[[rollout]]` or `restart_at`";
         lower.problems.report(Problem::error(code::VALUE, message, app_item.place()).help(help));
     }
     lower.page.header("[[rollout]]");
@@ -66,10 +69,10 @@ fn known(lower: &Lower<'_>, item: &Item<'_>, name: &str) -> Option<&'static crat
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None => {
                     let names: Vec<String> = CATALOG.iter().map(|tool| format!("`{}`", tool.entry.name)).collect();
-                    format!("tools are {}", names.join(", "))
+                    format!("available delivery tools: {}", names.join(", "))
                 }
             };
-            let message = format!("no delivery tool is called `{name}`");
+            let message = format!("unknown delivery tool `{name}`");
             lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
         })
         .ok()
@@ -107,7 +110,7 @@ mod tests {
             (of("tool = \"flager\""), "did you mean `flagger`?"),
             (of("tool = \"flagger\"\ninterval = \"5s\""), "at least 10s"),
             (of("tool = \"argo-canary\"\nsteps = \"weigh 5\""), "is no step"),
-            (of("tool = \"flagger\"").replace("web", "wob"), "there is no app `wob`"),
+            (of("tool = \"flagger\"").replace("web", "wob"), "there is no workload `wob`"),
             (of("tool = \"flagger\"").repeat(2), "two rollouts"),
         ] {
             let refused = with(&text).expect_err("it is wrong");

@@ -16,17 +16,30 @@ static ROLLOUT_SETTINGS: [Setting; 6] = [
         "type",
         Kind::Choice(&["RollingUpdate", "Recreate"]),
         "\"RollingUpdate\"",
-        "strategy.type: some pods at a time; or all old ones go, and once none is left the new ones come.",
+        "The Deployment's strategy.type: `RollingUpdate` replaces a few pods at a time; `Recreate` creates new pods \
+         only after all old pods are gone.",
         APPS,
     ),
-    setting("max_surge", Kind::IntOrPercent, "\"25%\"", "maxSurge, rounded up.", APPS),
-    setting("max_unavailable", Kind::IntOrPercent, "\"25%\"", "maxUnavailable, rounded down.", APPS),
+    setting(
+        "max_surge",
+        Kind::IntOrPercent,
+        "\"25%\"",
+        "Extra pods allowed during a rolling update (maxSurge). A percentage is rounded up.",
+        APPS,
+    ),
+    setting(
+        "max_unavailable",
+        Kind::IntOrPercent,
+        "\"25%\"",
+        "Pods that can be unavailable during a rolling update (maxUnavailable). A percentage is rounded down.",
+        APPS,
+    ),
     MIN_READY,
     span(
         "progress_deadline",
         "\"600s\"",
-        "progressDeadlineSeconds: without progress for this long the condition Progressing turns False; nobody rolls \
-         back.",
+        "Time without progress after which the Deployment's Progressing condition becomes False \
+         (progressDeadlineSeconds). Kubernetes does not roll back.",
         APPS,
     ),
     IMAGE,
@@ -43,7 +56,7 @@ static STATEFUL_SETTINGS: [Setting; 4] = [
         ("partition", "ordinal"),
         (0, 1_000_000),
         "0",
-        "Identities below it keep the old template, also when their pods are made anew.",
+        "StatefulSet pods with an ordinal below this value keep the old template, even when re-created (partition).",
         APPS,
     ),
     MIN_READY,
@@ -61,14 +74,16 @@ static DAEMON_SETTINGS: [Setting; 5] = [
         "max_unavailable",
         Kind::IntOrPercent,
         "1",
-        "maxUnavailable, rounded up: nodes without an available pod; 0 with a surge.",
+        "Nodes that can lack an available DaemonSet pod during a rollout (maxUnavailable). A percentage is rounded \
+         up. Must be 0 if `max_surge` is set.",
         APPS,
     ),
     setting(
         "max_surge",
         Kind::IntOrPercent,
         "0",
-        "maxSurge, rounded up: nodes with a new pod beside the old; only with `max_unavailable = 0`.",
+        "Nodes that can run an old and a new DaemonSet pod at once (maxSurge). A percentage is rounded up. Requires \
+         `max_unavailable = 0`.",
         APPS,
     ),
     MIN_READY,
@@ -79,15 +94,20 @@ const TYPE: Setting = setting(
     "type",
     Kind::Choice(&["RollingUpdate", "OnDelete"]),
     "\"RollingUpdate\"",
-    "updateStrategy.type: the controller deletes old pods; or it leaves that to others.",
+    "updateStrategy.type: with `RollingUpdate` the controller replaces old pods; with `OnDelete` a pod is updated \
+     only when something else deletes it.",
     APPS,
 );
-const MIN_READY: Setting =
-    span("min_ready", "\"0s\"", "minReadySeconds; of StatefulSets from 1.22, of DaemonSets always.", APPS);
+const MIN_READY: Setting = span(
+    "min_ready",
+    "\"0s\"",
+    "How long a new pod must be Ready to count as available (minReadySeconds). StatefulSets support it since 1.22.",
+    APPS,
+);
 const IMAGE: Setting = setting(
     "image",
     Kind::Choice(&["good", "never-ready"]),
     "\"good\"",
-    "What the first new template brings: an image like the old one, or one whose process never listens.",
-    "rollproof: a good one unless asked for",
+    "Image in the workload's first rollout: `good` behaves like the old image; `never-ready` never opens its port.",
+    "rollproof's choice: a working image unless configured otherwise",
 );

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::app_records::{APP, BUDGET, FLAW, GROUP, HPA, PROBE, ROUTERS, VOLUME, WAVE};
+use super::app_records::{APP, BUDGET, FLAW, HPA, PROBE, ROUTERS, VOLUME};
 use super::balancer_records::API_BALANCERS;
 use super::lower::SCHEMA;
 use super::objective::{FAULTS_MAX, LIMITS, OBJECTIVE};
@@ -12,6 +12,7 @@ use super::probe::{EACH_MEMBER, KINDS, LOAD_BALANCER, PROBE_CLIENT};
 use super::rollout_records::{DAEMON_ROLLOUT, ROLLOUT, STATEFUL_ROLLOUT};
 use super::section::{Presets, Section};
 use super::service_balancer_records::SERVICE_BALANCERS;
+use super::traffic_records::{GROUP, WAVE};
 use super::webhook::WEBHOOK;
 use crate::config::{Entry, schema as entry_schema};
 use crate::fault::{Aim, CATALOG as FAULTS};
@@ -26,9 +27,9 @@ pub(super) const VERSION: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
 /// The JSON Schema of a scenario.
 pub fn schema() -> Json {
     let properties = json!({
-        "schema": { "const": SCHEMA, "description": "Version of this format." },
-        "name": { "type": "string", "pattern": LABEL, "description": "The scenario's name; by default the file's." },
-        "about": { "type": "string", "description": "The question that it asks." },
+        "schema": { "const": SCHEMA, "description": "Version of the scenario file format." },
+        "name": { "type": "string", "pattern": LABEL, "description": "Scenario name; defaults to the file name." },
+        "about": { "type": "string", "description": "A short description of the question that the scenario answers." },
         "cluster": cluster(),
         "node_pool": { "type": "array", "items": pool() },
         "app": { "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": app() },
@@ -44,7 +45,7 @@ pub fn schema() -> Json {
     });
     let mut root = closed(properties, &["schema", "cluster", "strategy"]);
     set(&mut root, "$schema", json!("http://json-schema.org/draft-07/schema#"));
-    set(&mut root, "title", json!("A scenario of rollproof"));
+    set(&mut root, "title", json!("rollproof scenario"));
     root
 }
 
@@ -252,12 +253,13 @@ fn group() -> Json {
     let from = json!({
         "type": "string",
         "pattern": "^(outside|(pool|app):[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$",
-        "description": "Where the clients stand: on each node of a pool, in each pod of an app, or outside.",
+        "description": "Where the clients run: on each node of a pool (pool:NAME), in each pod of a workload \
+            (app:NAME), or outside the cluster (outside).",
     });
     let steps = json!({ "type": "array", "items": step });
     let via = json!({
         "type": "string",
-        "description": "The app whose pods stand in between: an ingress, or a front end that calls this app.",
+        "description": "The workload that requests pass through first, such as an ingress controller or a frontend.",
     });
     section(
         &GROUP,
@@ -306,16 +308,17 @@ fn strategy() -> Json {
         let mut all = properties(strategy.entry);
         all.insert("name".to_owned(), json!({ "const": strategy.entry.name }));
         if std::ptr::eq(*strategy, &crate::strategy::own_plan::PLAN) {
-            let about = "Stages of an own plan; `rollproof show plan` describes them.";
+            let about = "Stages of a custom upgrade plan. See `rollproof show plan`.";
             all.insert(
                 "stage".to_owned(),
                 json!({ "type": "array", "items": { "type": "object" }, "description": about }),
             );
         }
-        let about = "Versions that the control plane walks on the way, or \"each-minor\".";
+        let about = "Intermediate Kubernetes versions to upgrade through, or \"each-minor\" for every minor version.";
         let listed = json!({ "type": "array", "items": { "type": "string" } });
         all.insert("hops".to_owned(), json!({ "anyOf": [{ "const": "each-minor" }, listed], "description": about }));
-        let about = "Whether workers walk along at each hop, or jump as far as the version skew policy lets them.";
+        let about = "Whether worker nodes are upgraded to every intermediate version (walk), or skip as many as the \
+            version skew policy allows (jump).";
         all.insert("hop_nodes".to_owned(), json!({ "enum": ["walk", "jump"], "description": about }));
         let mut schema = closed(Json::Object(all), &["name"]);
         set(&mut schema, "description", json!(strategy.entry.about));
@@ -329,9 +332,13 @@ fn webhook() -> Json {
         "type": "array",
         "items": { "type": "string" },
         "minItems": 1,
-        "description": "What it is asked about, such as \"CREATE pods\".",
+        "description": "API operations and resources that the webhook intercepts, such as \"CREATE pods\".",
     });
-    let exempt = json!({ "type": "array", "items": { "type": "string" }, "description": "Apps that namespaceSelector leaves out." });
+    let exempt = json!({
+        "type": "array",
+        "items": { "type": "string" },
+        "description": "Workloads that the webhook's namespaceSelector excludes.",
+    });
     let more = [("name", name()), ("app", json!({ "type": "string" })), ("rules", rules), ("exempt", exempt)];
     section(&WEBHOOK, &more, &["name", "app", "rules"])
 }
@@ -366,15 +373,18 @@ fn fault() -> Json {
         let mut all = properties(kind.entry);
         let mut required = vec!["kind"];
         all.insert("kind".to_owned(), json!({ "const": kind.entry.name }));
-        let at = "A time such as \"5m\", or a phase of the plan such as \"master-2:transition\".";
+        let at = "When to inject the fault: a time such as \"5m\", or an upgrade phase such as \
+            \"master-2:transition\".";
         all.insert("at".to_owned(), json!({ "type": "string", "description": at }));
         all.insert("offset".to_owned(), span());
         let mut every = span();
-        set(&mut every, "description", json!("Again and again, with this mean time between failures."));
+        let about = "Injects the fault repeatedly at random times, with this mean time between failures.";
+        set(&mut every, "description", json!(about));
         all.insert("every".to_owned(), every);
         if !matches!(kind.aim, Aim::Api | Aim::Account | Aim::Plan | Aim::Cluster) {
             required.push("target");
-            let target = "Whom it hits; \"each\" stands for everything that this kind can hit, each for itself.";
+            let target = "Name of the node, pod or other object to inject the fault into. \"each\" creates a separate \
+                fault for every possible target.";
             all.insert("target".to_owned(), json!({ "type": "string", "description": target }));
         }
         if let Some(lasting) = &kind.lasting {
@@ -394,10 +404,14 @@ fn probe() -> Json {
     let target = json!({
         "type": "string",
         "pattern": format!("^({EACH_MEMBER}|{LOAD_BALANCER}|master-[1-9][0-9]*)$"),
-        "description": "Whom it asks: each master at once, one of them, or the API's load balancer.",
+        "description": "Target of the synthetic probe: all control-plane nodes (each-member), one of them (such as \
+            master-1), or the API load balancer (load-balancer).",
     });
-    let kind =
-        json!({ "type": "string", "enum": kinds, "description": "A put to etcd, or a write through an API server." });
+    let kind = json!({
+        "type": "string",
+        "enum": kinds,
+        "description": "Request that the synthetic probe sends: a put to etcd, or a write through an API server.",
+    });
     section(&PROBE_CLIENT, &[("name", name()), ("kind", kind), ("target", target)], &["name", "kind", "target"])
 }
 
@@ -407,7 +421,7 @@ fn objective() -> Json {
     let with_faults = section(&OBJECTIVE, &[("laws", laws.clone())], &[]);
     let faults = json!({
         "type": "object",
-        "description": "What the plan is held to with so many faults, by their number.",
+        "description": "Objectives for runs with injected faults, keyed by the number of faults.",
         "propertyNames": { "pattern": format!("^[1-{FAULTS_MAX}]$") },
         "additionalProperties": with_faults,
     });

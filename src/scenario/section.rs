@@ -24,6 +24,9 @@ pub(super) struct Optional {
 }
 
 impl Optional {
+    /// Placeholder for the description of `entry`. Users see the description of the setting inside it instead.
+    pub(super) const ABOUT: &str = "Holds one optional setting.";
+
     /// The key.
     pub(super) fn key(&self) -> &'static str {
         self.entry.settings.first().map_or("", |setting| setting.key)
@@ -109,7 +112,7 @@ impl Fields {
     /// The setting that can have none; `None` when it has none.
     pub(super) fn optional(&self, key: &str) -> Option<&Values> {
         let field = self.optionals.iter().find(|field| field.optional.key() == key);
-        debug_assert!(field.is_some(), "`{}` declares no optional `{key}`", self.values.entry().name);
+        debug_assert!(field.is_some(), "`{}` declares no optional setting `{key}`", self.values.entry().name);
         field.and_then(|field| field.values.as_ref())
     }
 
@@ -216,8 +219,8 @@ pub(super) fn reference<'n>(
         let help = match nearest(name, known.clone()) {
             Some(meant) => format!("did you mean `{meant}`?"),
             None => match known.take(6).map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ") {
-                none if none.is_empty() => format!("the scenario has no {what}"),
-                names => format!("there are {names}"),
+                none if none.is_empty() => format!("the scenario defines no {what}"),
+                names => format!("known names include {names}"),
             },
         };
         problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));

@@ -10,9 +10,10 @@ use crate::config::{Kind, Setting};
 
 /// `[app.NAME.load_balancer]`.
 pub(super) static SERVICE_BALANCERS: Presets = Presets {
-    about: "The load balancer of a Service of type LoadBalancer, or of an Ingress that a cloud serves itself.",
+    about: "The cloud load balancer of a Service of type LoadBalancer, or of an Ingress that the cloud provider \
+         implements.",
     all: &[&ELB, &NLB, &NLB_IP, &ALB, &ALB_IP, &GOOGLE, &GOOGLE_LOCAL, &GOOGLE_HTTP, &AZURE],
-    source: "kubernetes cloud-provider aws.go: a classic ELB unless annotated otherwise",
+    source: "kubernetes cloud-provider aws.go: a Classic ELB unless an annotation selects another type",
 };
 
 /// What differs between them, as TOML.
@@ -52,7 +53,7 @@ struct Leaving {
     down: (&'static str, &'static str),
 }
 
-const NO_GATE: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates unless somebody gives it some");
+const NO_GATE: (&str, &str) = ("false", "kubernetes: a pod has no readiness gates by default");
 
 const fn service(own: &Service) -> [Setting; 17] {
     let [interval, timeout, unhealthy, healthy] = checks(own.source, &own.checks);
@@ -64,7 +65,8 @@ const fn service(own: &Service) -> [Setting; 17] {
             "external_traffic_policy",
             Kind::Choice(&["Cluster", "Local"]),
             own.policy,
-            "Whether any node forwards to any endpoint, or only to its own.",
+            "The Service's externalTrafficPolicy: with `Cluster` a node forwards traffic to any endpoint; with \
+             `Local`, only to pods on that node.",
             "kubernetes pkg/apis/core/v1/defaults.go",
         ),
         interval,
@@ -74,11 +76,17 @@ const fn service(own: &Service) -> [Setting; 17] {
         propagation,
         deregistration,
         registration,
-        flag("to_pods", own.to_pods, "Whether targets are pods, or nodes.", own.source),
+        flag(
+            "to_pods",
+            own.to_pods,
+            "Whether the load balancer's targets are pod IPs (true) or nodes (false).",
+            own.source,
+        ),
         flag(
             "per_request",
             own.per_request,
-            "Whether it gives each request a target, over connections of its own, or each connection.",
+            "Whether the load balancer picks a target for each request (layer 7, over its own connections) or for \
+             each connection (layer 4).",
             own.source,
         ),
         next_tries,
@@ -86,7 +94,8 @@ const fn service(own: &Service) -> [Setting; 17] {
         flag(
             "fail_open",
             own.fail_open.0,
-            "With every target down: whether new connections go to all that are registered, or to none.",
+            "Whether the load balancer sends new connections to all registered targets, instead of to none, when \
+             every target is unhealthy.",
             own.fail_open.1,
         ),
         on_deregistered,
@@ -95,7 +104,8 @@ const fn service(own: &Service) -> [Setting; 17] {
         flag(
             "readiness_gate",
             own.readiness_gate.0,
-            "With pods as targets: whether a new pod is Ready only once it is a healthy target.",
+            "Whether a readiness gate keeps a new pod from being Ready until the load balancer reports it healthy. \
+             Requires `to_pods = true`.",
             own.readiness_gate.1,
         ),
     ]
@@ -103,32 +113,44 @@ const fn service(own: &Service) -> [Setting; 17] {
 
 const fn checks(source: &'static str, own: &Checks) -> [Setting; 4] {
     [
-        period("interval", own.interval, "Time between two checks of one target.", source),
-        period("timeout", own.timeout, "A check without an answer fails after this long.", source),
+        period("interval", own.interval, "Interval between the load balancer's health checks of each target.", source),
+        period("timeout", own.timeout, "Time after which an unanswered health check counts as failed.", source),
         count(
             ("unhealthy_threshold", "failures"),
             (1, 100),
             own.unhealthy,
-            "Failures in a row that mark a target down.",
+            "Consecutive failed health checks before a target is marked unhealthy.",
             source,
         ),
-        count(("healthy_threshold", "successes"), (1, 100), own.healthy, "Successes in a row that mark it up.", source),
+        count(
+            ("healthy_threshold", "successes"),
+            (1, 100),
+            own.healthy,
+            "Consecutive successful health checks before a target is marked healthy.",
+            source,
+        ),
     ]
 }
 
 const fn lags(own: &Lags) -> [Setting; 3] {
     [
-        dist("propagation", own.propagation, "From a mark until new connections follow it.", own.source),
+        dist(
+            "propagation",
+            own.propagation,
+            "Delay between a change in a target's health status and its effect on new connections.",
+            own.source,
+        ),
         dist(
             "deregistration",
             own.deregistration,
-            "From the service controller's call until new connections avoid the target.",
+            "Time from the controller's request to deregister a target until that target gets no new connections.",
             own.source,
         ),
         dist(
             "registration",
             own.registration,
-            "From the service controller's call until a new target takes connections, checks included.",
+            "Time from the controller's request to register a target until that target gets connections, including \
+             health checks.",
             own.source,
         ),
     ]
@@ -141,39 +163,48 @@ const fn leaving(own: &Leaving) -> [Setting; 3] {
             "on_deregistered",
             KINDS,
             own.deregistered.0,
-            "What happens to connections to a target that was deregistered: they live until one of their ends closes \
-             them, or are cut after `draining`.",
+            "Handling of open connections to a deregistered target: `keep` leaves them open until either side closes \
+             them; `cut` closes them after `draining`.",
             own.deregistered.1,
         ),
         span(
             "draining",
             own.draining,
-            "How long connections to a deregistered target live on before they are cut.",
+            "Connection draining timeout: how long connections to a deregistered target stay open, with \
+             `on_deregistered = \"cut\"`.",
             own.deregistered.1,
         ),
         setting(
             "on_down",
             KINDS,
             own.down.0,
-            "What happens to the connections of a target that is marked down.",
+            "Whether the load balancer keeps (`keep`) or closes (`cut`) open connections to a target that is marked \
+             unhealthy.",
             own.down.1,
         ),
     ]
 }
 
 static ELB: Section = Section {
-    entry: &table("elb-classic", "A classic ELB as the in-tree cloud provider makes it.", &ELB_SETTINGS, &[INTREE]),
+    entry: &table(
+        "elb-classic",
+        "An AWS Classic Load Balancer (ELB), as configured by the in-tree cloud provider.",
+        &ELB_SETTINGS,
+        &[INTREE],
+    ),
     optionals: &[],
 };
 const INTREE: &str = "kubernetes staging/src/k8s.io/legacy-cloud-providers/aws/aws_loadbalancer.go";
-const ELB_DRAINING: &str = "kubernetes legacy-cloud-providers/aws/aws.go: no connection draining unless annotated; AWS \
-                            Classic Load Balancers user guide: without it requests under way are not completed";
+const ELB_DRAINING: &str = "kubernetes legacy-cloud-providers/aws/aws.go: connection draining is off unless enabled \
+    by an annotation; AWS Classic Load Balancers user guide: without it, in-flight requests are not completed";
 static ELB_SETTINGS: [Setting; 17] = service(&Service {
     source: INTREE,
     policy: "\"Cluster\"",
     checks: Checks { interval: "\"10s\"", timeout: "\"5s\"", unhealthy: "6", healthy: "2" },
     lags: Lags {
-        source: estimate!("a classic ELB follows within seconds; a new target passes two checks 10 s apart"),
+        source: estimate!(
+            "a Classic ELB applies changes within seconds; a new target must pass two health checks 10 s apart"
+        ),
         propagation: "{ uniform = [\"1s\", \"3s\"] }",
         deregistration: "{ uniform = [\"1s\", \"5s\"] }",
         registration: "{ uniform = [\"12s\", \"30s\"] }",
@@ -181,7 +212,7 @@ static ELB_SETTINGS: [Setting; 17] = service(&Service {
     to_pods: "false",
     per_request: "false",
     retry: ELB_RETRY,
-    fail_open: ("false", "AWS Classic Load Balancers user guide: 503 without a healthy instance"),
+    fail_open: ("false", "AWS Classic Load Balancers user guide: returns 503 when no instance is healthy"),
     leaving: Leaving { deregistered: ("\"cut\"", ELB_DRAINING), draining: "\"0s\"", down: ("\"cut\"", ELB_DRAINING) },
     readiness_gate: NO_GATE,
 });
@@ -189,7 +220,7 @@ static ELB_SETTINGS: [Setting; 17] = service(&Service {
 static NLB: Section = Section {
     entry: &table(
         "nlb",
-        "A network load balancer of AWS with nodes as targets, as the in-tree cloud provider makes it.",
+        "An AWS Network Load Balancer (NLB) with nodes as targets, as configured by the in-tree cloud provider.",
         &NLB_SETTINGS,
         &[INTREE, NLB_LAG],
     ),
@@ -198,7 +229,8 @@ static NLB: Section = Section {
 static NLB_IP: Section = Section {
     entry: &table(
         "nlb-ip",
-        "A network load balancer of AWS with pods as targets, as the AWS load balancer controller makes it.",
+        "An AWS Network Load Balancer (NLB) with pod IPs as targets, as configured by the AWS Load Balancer \
+         Controller.",
         &NLB_IP_SETTINGS,
         &[AWS_SERVICE, NLB_LAG],
     ),
@@ -206,8 +238,8 @@ static NLB_IP: Section = Section {
 };
 const AWS_SERVICE: &str = "kubernetes-sigs/aws-load-balancer-controller pkg/service/model_builder.go";
 const NLB_LAG: &str = "aws/containers-roadmap issue 470 and kubernetes-sigs/aws-load-balancer-controller issue 1834";
-const NLB_LEAVING: &str = "AWS Network Load Balancers user guide, target group attributes: connections to a deregistered \
-                           target are not terminated by default, those to an unhealthy one are";
+const NLB_LEAVING: &str = "AWS Network Load Balancers user guide, target group attributes: by default, connections to \
+    a deregistered target stay open and connections to an unhealthy target are terminated";
 const fn nlb(source: &'static str, checks: Checks, to_pods: &'static str) -> [Setting; 17] {
     service(&Service {
         source,
@@ -222,7 +254,7 @@ const fn nlb(source: &'static str, checks: Checks, to_pods: &'static str) -> [Se
         to_pods,
         per_request: "false",
         retry: NLB_RETRY,
-        fail_open: ("true", "AWS Network Load Balancers user guide, health checks: fail open"),
+        fail_open: ("true", "AWS Network Load Balancers user guide, health checks: an NLB fails open"),
         leaving: Leaving {
             deregistered: ("\"keep\"", NLB_LEAVING),
             draining: "\"300s\"",
@@ -239,7 +271,7 @@ static NLB_IP_SETTINGS: [Setting; 17] =
 static ALB: Section = Section {
     entry: &table(
         "alb",
-        "An application load balancer of AWS with nodes as targets: an Ingress of class `alb`.",
+        "An AWS Application Load Balancer (ALB) with nodes as targets, for an Ingress of class `alb`.",
         &ALB_SETTINGS,
         &[AWS_INGRESS, ALB_LAG],
     ),
@@ -248,18 +280,19 @@ static ALB: Section = Section {
 static ALB_IP: Section = Section {
     entry: &table(
         "alb-ip",
-        "An application load balancer of AWS with pods as targets: an Ingress of class `alb`, target type `ip`.",
+        "An AWS Application Load Balancer (ALB) with pod IPs as targets, for an Ingress of class `alb` with target \
+         type `ip`.",
         &ALB_IP_SETTINGS,
         &[AWS_INGRESS, ALB_LAG],
     ),
     optionals: &[],
 };
 const AWS_INGRESS: &str = "kubernetes-sigs/aws-load-balancer-controller pkg/ingress/model_builder.go";
-const ALB_LAG: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that was deregistered after 2 s \
-                       got requests for 17 s more; AWS Application Load Balancers user guide: a new target is healthy \
-                       after one check";
-const ALB_LEAVING: &str = "AWS Application Load Balancers user guide, deregistration delay: 300 s, in which requests under \
-                           way are completed";
+const ALB_LAG: &str = "kubernetes-sigs/aws-load-balancer-controller issue 2366: a target that was deregistered after \
+    2 s received requests for another 17 s; AWS Application Load Balancers user guide: a new target is healthy after \
+    one check";
+const ALB_LEAVING: &str =
+    "AWS Application Load Balancers user guide, deregistration delay: in-flight requests have 300 s to complete";
 const fn alb(to_pods: &'static str) -> [Setting; 17] {
     service(&Service {
         source: AWS_INGRESS,
@@ -274,11 +307,11 @@ const fn alb(to_pods: &'static str) -> [Setting; 17] {
         to_pods,
         per_request: "true",
         retry: Retry {
-            tries_source: "AWS Application Load Balancers user guide, troubleshooting: 502 where a target closes or \
-                           refuses the connection, 504 where it does not answer",
+            tries_source: "AWS Application Load Balancers user guide, troubleshooting: returns 502 if a target closes \
+                or refuses the connection, and 504 if it does not respond",
             ..NLB_RETRY
         },
-        fail_open: ("true", "AWS Application Load Balancers user guide, health checks: fail open"),
+        fail_open: ("true", "AWS Application Load Balancers user guide, health checks: an ALB fails open"),
         leaving: Leaving {
             deregistered: ("\"cut\"", ALB_LEAVING),
             draining: "\"300s\"",
@@ -286,7 +319,8 @@ const fn alb(to_pods: &'static str) -> [Setting; 17] {
         },
         readiness_gate: (
             "false",
-            "kubernetes-sigs/aws-load-balancer-controller docs/deploy/pod_readiness_gate.md: for namespaces with a label",
+            "kubernetes-sigs/aws-load-balancer-controller docs/deploy/pod_readiness_gate.md: readiness gates are \
+             injected only in labelled namespaces",
         ),
     })
 }
@@ -296,7 +330,7 @@ static ALB_IP_SETTINGS: [Setting; 17] = alb("true");
 static GOOGLE: Section = Section {
     entry: &table(
         "google",
-        "A passthrough network load balancer of Google, as GKE makes it.",
+        "A Google Cloud passthrough Network Load Balancer, as configured by GKE.",
         &GOOGLE_SETTINGS,
         &[GOOGLE_L4],
     ),
@@ -305,14 +339,15 @@ static GOOGLE: Section = Section {
 static GOOGLE_LOCAL: Section = Section {
     entry: &table(
         "google-local",
-        "The same for a Service with `externalTrafficPolicy: Local`, whose nodes are asked more often.",
+        "A Google Cloud passthrough Network Load Balancer for a Service with `externalTrafficPolicy: Local`, which \
+         has more frequent health checks.",
         &GOOGLE_LOCAL_SETTINGS,
         &[GOOGLE_L4],
     ),
     optionals: &[],
 };
-const GOOGLE_L4: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: three checks 8 s apart, two 3 s apart with the policy Local; one to \
-     come back";
+const GOOGLE_L4: &str = "kubernetes/ingress-gce pkg/l4/healthchecks: unhealthy after three failed checks 8 s apart \
+    (two checks 3 s apart with externalTrafficPolicy Local); healthy after one success";
 const GOOGLE_DRAINING: &str = "kubernetes/ingress-gce pkg/l4/backends/backends.go: connection draining for 30 s";
 const fn google(policy: &'static str, interval: &'static str, unhealthy: &'static str) -> [Setting; 17] {
     service(&Service {
@@ -320,15 +355,25 @@ const fn google(policy: &'static str, interval: &'static str, unhealthy: &'stati
         policy,
         checks: Checks { interval, timeout: "\"1s\"", unhealthy, healthy: "1" },
         lags: Lags {
-            source: estimate!("it follows its checks and its groups within seconds"),
+            source: estimate!(
+                "the load balancer applies health check results and instance group changes within seconds"
+            ),
             propagation: "{ uniform = [\"1s\", \"3s\"] }",
             deregistration: "{ uniform = [\"5s\", \"20s\"] }",
             registration: "{ uniform = [\"10s\", \"40s\"] }",
         },
         to_pods: "false",
         per_request: "false",
-        retry: Retry { tries_source: "Google Cloud documentation, passthrough load balancers: no proxy", ..NLB_RETRY },
-        fail_open: ("true", "Google Cloud documentation, backend selection: with all unhealthy, all are used"),
+        retry: Retry {
+            tries_source: "Google Cloud documentation, passthrough load balancers: they are not proxies, so they \
+                cannot retry",
+            ..NLB_RETRY
+        },
+        fail_open: (
+            "true",
+            "Google Cloud documentation, backend selection: when all backends are unhealthy, all of them receive \
+             traffic",
+        ),
         leaving: Leaving {
             deregistered: ("\"cut\"", GOOGLE_DRAINING),
             draining: "\"30s\"",
@@ -346,22 +391,24 @@ static GOOGLE_LOCAL_SETTINGS: [Setting; 17] = google("\"Local\"", "\"3s\"", "2")
 static GOOGLE_HTTP: Section = Section {
     entry: &table(
         "google-http",
-        "The application load balancer of Google that GKE makes for an Ingress, with pods as targets.",
+        "The Google Cloud Application Load Balancer that GKE creates for an Ingress, with pod IPs as targets.",
         &GOOGLE_HTTP_SETTINGS,
         &[GOOGLE_INGRESS, GOOGLE_GONE],
     ),
     optionals: &[],
 };
-const GOOGLE_INGRESS: &str =
-    "kubernetes/ingress-gce pkg/translator/healthchecks.go: two checks 15 s apart, one to come back";
-const GOOGLE_GONE: &str = "kubernetes/ingress-gce issue 769: 502 for requests to a pod that has just gone";
-const GOOGLE_NO_DRAINING: &str = "kubernetes/ingress-gce: no connection draining unless a BackendConfig asks for it";
+const GOOGLE_INGRESS: &str = "kubernetes/ingress-gce pkg/translator/healthchecks.go: unhealthy after two failed \
+    checks 15 s apart; healthy after one success";
+const GOOGLE_GONE: &str = "kubernetes/ingress-gce issue 769: requests to a pod that has just terminated get a 502";
+const GOOGLE_NO_DRAINING: &str = "kubernetes/ingress-gce: no connection draining unless a BackendConfig enables it";
 static GOOGLE_HTTP_SETTINGS: [Setting; 17] = service(&Service {
     source: GOOGLE_INGRESS,
     policy: "\"Cluster\"",
     checks: Checks { interval: "\"15s\"", timeout: "\"15s\"", unhealthy: "2", healthy: "1" },
     lags: Lags {
-        source: estimate!("it follows its checks and its endpoint groups within seconds"),
+        source: estimate!(
+            "the load balancer applies health check results and network endpoint group changes within seconds"
+        ),
         propagation: "{ uniform = [\"1s\", \"5s\"] }",
         deregistration: "{ uniform = [\"5s\", \"20s\"] }",
         registration: "{ uniform = [\"10s\", \"40s\"] }",
@@ -369,23 +416,23 @@ static GOOGLE_HTTP_SETTINGS: [Setting; 17] = service(&Service {
     to_pods: "true",
     per_request: "true",
     retry: Retry { tries_source: GOOGLE_GONE, ..NLB_RETRY },
-    fail_open: ("false", "kubernetes/ingress-gce issue 1718: 502 while no endpoint is healthy"),
+    fail_open: ("false", "kubernetes/ingress-gce issue 1718: returns 502 while no endpoint is healthy"),
     leaving: Leaving {
         deregistered: ("\"cut\"", GOOGLE_NO_DRAINING),
         draining: "\"0s\"",
-        down: ("\"keep\"", estimate!("it sends nothing new to an unhealthy endpoint and lets answers through")),
+        down: ("\"keep\"", estimate!("an unhealthy endpoint gets no new requests but can finish in-flight ones")),
     },
     readiness_gate: (
         "true",
-        "kubernetes/ingress-gce pkg/neg/readiness: cloud.google.com/load-balancer-neg-ready, given to each pod behind an \
-         Ingress",
+        "kubernetes/ingress-gce pkg/neg/readiness: each pod behind an Ingress gets the readiness gate \
+         cloud.google.com/load-balancer-neg-ready",
     ),
 });
 
 static AZURE: Section = Section {
     entry: &table(
         "azure",
-        "A standard load balancer of Azure, as AKS makes it.",
+        "An Azure Standard Load Balancer, as configured by AKS.",
         &AZURE_SETTINGS,
         &[CLOUD_AZURE, AZURE_FLOWS],
     ),
@@ -393,13 +440,13 @@ static AZURE: Section = Section {
 };
 const CLOUD_AZURE: &str = "cloud-provider-azure pkg/consts: HealthProbeDefaultProbeInterval 5, DefaultNumOfProbe 2";
 const AZURE_FLOWS: &str =
-    "Azure Load Balancer documentation, health probes: TCP flows to an instance whose probe fails go on";
+    "Azure Load Balancer documentation, health probes: established TCP flows continue when an instance's probe fails";
 static AZURE_SETTINGS: [Setting; 17] = service(&Service {
     source: CLOUD_AZURE,
     policy: "\"Cluster\"",
     checks: Checks { interval: "\"5s\"", timeout: "\"5s\"", unhealthy: "2", healthy: "2" },
     lags: Lags {
-        source: estimate!("it follows its probes and its pool within seconds"),
+        source: estimate!("the load balancer applies health probe results and backend pool changes within seconds"),
         propagation: "{ uniform = [\"1s\", \"3s\"] }",
         deregistration: "{ uniform = [\"5s\", \"20s\"] }",
         registration: "{ uniform = [\"10s\", \"40s\"] }",
@@ -407,10 +454,14 @@ static AZURE_SETTINGS: [Setting; 17] = service(&Service {
     to_pods: "false",
     per_request: "false",
     retry: Retry {
-        tries_source: "Azure Load Balancer documentation: layer 4, it passes a flow's packets",
+        tries_source: "Azure Load Balancer documentation: a layer 4 load balancer that forwards packets, so it cannot \
+            retry",
         ..NLB_RETRY
     },
-    fail_open: ("false", "Azure Load Balancer documentation, health probes: with all down, no new flows"),
+    fail_open: (
+        "false",
+        "Azure Load Balancer documentation, health probes: when all probes fail, no new flows are forwarded",
+    ),
     leaving: Leaving { deregistered: ("\"keep\"", AZURE_FLOWS), draining: "\"0s\"", down: ("\"keep\"", AZURE_FLOWS) },
     readiness_gate: NO_GATE,
 });

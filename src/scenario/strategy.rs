@@ -98,7 +98,7 @@ fn known(lower: &Lower<'_>, place: Place, name: &str) -> Option<&'static Strateg
                 None => {
                     let all = lower.own.all_strategies();
                     let names: Vec<String> = all.map(|entry| format!("`{}`", entry.entry.name)).collect();
-                    format!("strategies are {}", names.join(", "))
+                    format!("available strategies: {}", names.join(", "))
                 }
             };
             lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, unknown.to_string(), place).help(help));
@@ -119,7 +119,7 @@ pub(super) fn replace(root: &mut Table, name: &str, own: &Own, (sources, problem
         table.entries.retain(|(key, _)| {
             let ignored = is_foreign(&key.name, entry.entry, &all);
             if ignored {
-                let message = format!("`strategy.{}` is ignored: `{name}` has no such setting", key.name);
+                let message = format!("`strategy.{}` is ignored: strategy `{name}` has no such setting", key.name);
                 problems.report(Problem::warning(code::UNKNOWN_KEY, message, key.place));
             }
             !ignored

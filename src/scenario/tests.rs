@@ -56,8 +56,8 @@ fn every_record_of_a_table_is_sound() {
         &rollout_records::DAEMON_ROLLOUT,
         &app_records::BUDGET,
         &app_records::VOLUME,
-        &app_records::GROUP,
-        &app_records::WAVE,
+        &traffic_records::GROUP,
+        &traffic_records::WAVE,
         &objective::OBJECTIVE,
         &objective::LIMITS,
         &probe::PROBE_CLIENT,
@@ -111,14 +111,14 @@ laws = [\"no-los\"]
         (9, 1, "did you mean `count`?"),
         (11, 12, "`app.web.replicas` must be a whole number"),
         (12, 24, "`app.web.readiness.period` must be a duration of at least 1s"),
-        (13, 46, "`min_available` and `max_unavailable` exclude each other in `app.web.pdb`"),
+        (13, 46, "`min_available` and `max_unavailable` are mutually exclusive in `app.web.pdb`"),
         (14, 8, "`app.web.pool`: there is no node pool `worker`"),
         (15, 1, "did you mean `grace`?"),
         (17, 8, "`app.web.traffic.new.from`: there is no node pool `client`"),
         (18, 7, "`app.web.traffic.new.rps`"),
         (20, 8, "no strategy is called `kosp`"),
         (22, 1, "unknown key `max_losses` in `objective`"),
-        (23, 9, "`objective.laws[0]`: there is no law `no-los`"),
+        (23, 9, "`objective.laws[0]`: there is no invariant `no-los`"),
     ] {
         let place = format!("plan.toml:{line}:{column}: error[");
         let block = said.split("\n\n").find(|block| block.starts_with(&place));
@@ -133,7 +133,10 @@ fn a_value_that_cannot_be_read_draws_one_complaint() {
     for (more, said) in [
         (format!("service = \"LoadBalanser\"\n{outside}"), "`app.web.service` cannot be \"LoadBalanser\""),
         (format!("servise = \"LoadBalancer\"\n{outside}"), "unknown key `servise`"),
-        ("[[node_pool]]\nname = 7\n[app.db]\npool = \"db\"\n".to_owned(), "`node_pool[1].name` must be text in quotes"),
+        (
+            "[[node_pool]]\nname = 7\n[app.db]\npool = \"db\"\n".to_owned(),
+            "`node_pool[1].name` must be a quoted string",
+        ),
         (
             "[[budget]]\nname = \"b\"\napps = \"web\"\nmax_unavailable = 1\n".to_owned(),
             "`budget[0].apps` must be an array",
@@ -149,7 +152,7 @@ fn forty_apps_with_the_same_mistake_are_one_complaint_with_forty_places() {
     let apps: String = (0..40).map(|app| format!("[app.a{app}]\ngrace = \"{}\"\n", app + 10)).collect();
     let said = format!("{:#}", with(&apps).map(|_| ()).expect_err("no unit"));
     assert_eq!(said.matches("error[").count(), 1, "{said}");
-    assert!(said.contains("the same in lines 14, 16, 18, 20, 22, 24, 26, 28 and 31 more"), "{said}");
+    assert!(said.contains("also on lines 14, 16, 18, 20, 22, 24, 26, 28 and 31 more"), "{said}");
 }
 
 #[test]
@@ -165,7 +168,8 @@ fn cpu_and_memory_are_read_as_kubernetes_writes_them_and_a_doubtful_number_names
     assert_eq!(asked("1", "1"), (1, 1, 2));
     let told = sound("cpu = 1\n").warnings.to_string();
     assert!(
-        told.contains("is 1 without a unit, which counts millicores") && told.contains("write \"1\" for whole cores"),
+        told.contains("is 1 without a unit, so it is read as millicores")
+            && told.contains("write \"1\" for whole cores"),
         "{told}"
     );
     assert!(refused("cpu = \"much\"\n").contains("or a quantity such as \"500m\" or \"0.5\""));
@@ -202,38 +206,50 @@ fn the_hash_goes_by_meaning_not_by_spelling() {
 #[test]
 fn caps_name_themselves_and_cost_nothing() {
     let said = set(&["node_pool.workers.count=1000000"]).expect_err("too many").to_string();
-    assert!(said.contains("1000003 machines exceed the cap `MAX_NODES` of 100000"), "{said}");
+    assert!(said.contains("the scenario has 1000003 nodes, but the limit is 100000 (`MAX_NODES`)"), "{said}");
     assert!(said.starts_with("--set #1:1:25: error"), "{said}");
     let said = set(&["app.web.replicas=4000000000"]).expect_err("too many").to_string();
-    assert!(said.contains("4000000000 pods exceed the cap `MAX_PODS` of 3000000"), "{said}");
+    assert!(said.contains("the scenario has 4000000000 pods, but the limit is 3000000 (`MAX_PODS`)"), "{said}");
     assert_eq!(set(&["node_pool.workers.count=99997"]).map(|_| ()).map_err(|refused| refused.to_string()), Ok(()));
 }
 
 #[test]
 fn what_does_not_go_together_is_refused() {
     for (more, said) in [
-        ("cpu = 5000\n", "a pod of `web` asks for 5000 millicores, and no machine it may run on has more than 2000"),
-        ("memory = 5000\n", "asks for 5000 MiB"),
-        ("[cluster.etcd]\nelection = \"400ms\"\n", "election time-out of 400ms is below 5 heartbeats of 100ms"),
-        ("[cluster.control_plane.controllers]\nlease_duration = \"10s\"\n", "must outlast the renew deadline"),
-        ("[cluster.control_plane.controllers]\nretry_period = \"9s\"\n", "must outlast 1.2 retry periods"),
+        (
+            "cpu = 5000\n",
+            "pods of `web` cannot be scheduled: each requests 5000 millicores, but the largest eligible node has 2000",
+        ),
+        ("memory = 5000\n", "requests 5000 MiB"),
+        (
+            "[cluster.etcd]\nelection = \"400ms\"\n",
+            "election timeout (400ms) must be at least 5 times its heartbeat interval (100ms)",
+        ),
+        ("[cluster.control_plane.controllers]\nlease_duration = \"10s\"\n", "must be longer than `renew_deadline`"),
+        (
+            "[cluster.control_plane.controllers]\nretry_period = \"9s\"\n",
+            "must be longer than 1.2 times `retry_period`",
+        ),
         ("rollout = { max_surge = 0, max_unavailable = \"0%\" }\n", "cannot both be 0"),
         ("pdb = \"nope\"\n", "`app.web.pdb` must be a table or \"none\", found the string \"nope\""),
         ("readiness = true\n", "`app.web.readiness` must be a table or \"none\""),
-        ("load_balancer = \"nlb\"\n", "has no effect: the service is of type ClusterIP"),
+        ("load_balancer = \"nlb\"\n", "has no effect: the Service is of type ClusterIP"),
         ("pdb = {}\n", "`app.web.pdb` needs one of `min_available`, `max_unavailable`"),
-        ("[app.web.traffic.x]\nfrom = \"outside\"\n", "clients outside need a service of type LoadBalancer"),
+        (
+            "[app.web.traffic.x]\nfrom = \"outside\"\n",
+            "clients outside the cluster need a Service of type LoadBalancer",
+        ),
         ("[app.web.traffic.x]\nfrom = \"app:wib\"\n", "did you mean `web`?"),
         ("[app.web.traffic.x]\nfrom = \"moon\"\n", "cannot be \"moon\""),
-        ("[app.Web]\n", "an app cannot be called \"Web\""),
-        ("[[node_pool]]\nname = \"workers\"\n", "two pools are called `workers`"),
-        ("[[node_pool]]\nname = \"master\"\n", "a pool cannot be called `master`"),
+        ("[app.Web]\n", "invalid workload name \"Web\""),
+        ("[[node_pool]]\nname = \"workers\"\n", "duplicate node pool name `workers`"),
+        ("[[node_pool]]\nname = \"master\"\n", "a node pool cannot be named `master`"),
         ("[[budget]]\nname = \"b\"\napps = [\"wab\"]\nmin_available = 1\n", "did you mean `web`?"),
-        ("[[budget]]\nname = \"b\"\napps = []\nmin_available = 1\n", "needs at least one app"),
+        ("[[budget]]\nname = \"b\"\napps = []\nmin_available = 1\n", "must list at least one workload"),
         ("[limits]\nhorizon = \"0s\"\n", "`limits.horizon` must be a duration of at least 1ms"),
         (
             "[app.web.traffic.x]\nfrom = \"app:web\"\nsteps = [{ at = \"2s\", rps = 1 }, { at = \"1s\", rps = 2 }]\n",
-            "must come after the one before",
+            "is not later than the previous one",
         ),
     ] {
         let found = refused(more);
@@ -245,19 +261,22 @@ fn what_does_not_go_together_is_refused() {
 #[test]
 fn what_may_not_be_meant_is_a_warning() {
     for (more, said) in [
-        ("pre_stop = \"30s\"\n", "the preStop hook of `web` waits 30s, the grace period is 30s"),
+        ("pre_stop = \"30s\"\n", "the preStop hook of `web` sleeps 30s, but the termination grace period is only 30s"),
         ("max_skew = 2\n", "`max_skew` has no effect"),
-        ("[cluster.control_plane]\nreplicas = 4\n", "4 masters tolerate the loss of 1, as 3 would"),
+        (
+            "[cluster.control_plane]\nreplicas = 4\n",
+            "with 4 control-plane nodes, etcd tolerates the loss of 1, the same as with 3",
+        ),
         (
             "[app.web.traffic.x]\nfrom = \"pool:workers\"\n",
-            "the clients stand in the pool `workers`, which the plan rolls",
+            "the clients run in node pool `workers`, which is being upgraded",
         ),
     ] {
         let warnings = sound(more).warnings.to_string();
         assert!(warnings.contains(said) && warnings.contains("plan.toml:"), "{more}: {warnings}");
     }
     let same = set(&["cluster.version.to=\"1.27.1\""]).expect("allowed").warnings.to_string();
-    assert!(same.starts_with("--set #1:1:20: warning[E0202]: the cluster is at 1.27.1 already"), "{same}");
+    assert!(same.starts_with("--set #1:1:20: warning[E0202]: the cluster is already at 1.27.1"), "{same}");
     assert!(sound("").warnings.is_empty());
 }
 
@@ -265,11 +284,11 @@ fn what_may_not_be_meant_is_a_warning() {
 fn users_who_could_reach_nothing_from_the_start_are_pointed_out() {
     let nowhere = ["app.web.service=\"LoadBalancer\"", "node_pool.workers.in_load_balancer=false"];
     let said = set(&nowhere).expect_err("no target").to_string();
-    assert!(said.contains("the load balancer of `web` has no machine to send to"), "{said}");
+    assert!(said.contains("the load balancer of workload `web` has no target nodes"), "{said}");
     assert!(set(&[nowhere[0], nowhere[1], "app.web.load_balancer=\"nlb-ip\""]).is_ok(), "it sends to pods");
     let empty = ["app.web.replicas=0", "app.web.traffic.x={ from = \"pool:workers\" }"];
     let warnings = set(&empty).expect("it may be meant").warnings.to_string();
-    assert!(warnings.contains("`web` has no replicas: every request to it is lost"), "{warnings}");
+    assert!(warnings.contains("`web` has 0 replicas: every request to it fails"), "{warnings}");
 }
 
 #[test]

@@ -1,10 +1,10 @@
 //! `[app.NAME.traffic.NAME]`: groups of clients.
 
 use super::app::ReadApp;
-use super::app_records::{GROUP, WAVE};
 use super::lower::{Lower, quoted};
 use super::pool::ReadPool;
 use super::section::{Fields, reference};
+use super::traffic_records::{GROUP, WAVE};
 use crate::base::{Id, Ratio};
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::quantity::is_label;
@@ -18,8 +18,9 @@ pub(super) fn groups(lower: &mut Lower<'_>, apps: &[ReadApp<'_>], pools: &[ReadP
     for (index, app) in apps.iter().enumerate() {
         for (key, item) in app.traffic.entries() {
             if !is_label(&key.name) {
-                let message = format!("a group of clients cannot be called \"{}\"", key.name);
-                let help = "a name has lower-case letters, digits and `-`";
+                let message = format!("invalid client group name \"{}\"", key.name);
+                let help =
+                    "use at most 63 lower-case letters, digits and `-`, starting and ending with a letter or digit";
                 lower.problems.report(Problem::error(code::VALUE, message, key.place).help(help));
             }
             let Some(reader) = item.table() else { continue };
@@ -47,7 +48,7 @@ fn group(lower: &mut Lower<'_>, name: String, mut reader: Reader<'_>, known: &Kn
     let wave = reader.optional("wave");
     reader.finish();
     if via.is_some() && fields.values.choice("connections") == "stream" {
-        let message = "long streams through another app are not modelled";
+        let message = "`connections = \"stream\"` cannot be combined with `via`: proxied streams are not simulated";
         lower.problems.report(Problem::error(code::VALUE, message, from.place()));
     }
     lower.page.lines(&fields.lines());
@@ -106,11 +107,11 @@ fn via(lower: &mut Lower<'_>, item: &Item<'_>, known: &Known<'_, '_>) -> Option<
     let name = item.string()?;
     lower.page.line(&format!("via = {}", quoted(name)));
     let names = known.apps.iter().map(|app| app.spec.name.as_str());
-    let via = AppId::from_index(reference(lower.problems, item, name, "app", names)?);
+    let via = AppId::from_index(reference(lower.problems, item, name, "workload", names)?);
     let refused = if via == known.app {
-        Some("an app cannot stand in front of itself")
+        Some("`via` must name a different workload: a workload cannot proxy its own traffic")
     } else if known.apps[via.index()].spec.concurrency.is_some() {
-        Some("an app that passes requests on cannot have a `concurrency`: its queue is not modelled")
+        Some("a workload named in `via` cannot set `concurrency`: request queues in a proxy are not simulated")
     } else {
         None
     };
@@ -132,29 +133,29 @@ fn place(lower: &mut Lower<'_>, item: &Item<'_>, via: Option<AppId>, known: &Kno
             let spec = &known.pools[pool.index()].spec;
             if spec.upgrade {
                 let message = format!(
-                    "the clients stand in the pool `{name}`, which the plan rolls: they go away with its nodes, and \
-                     what they see then is not the app's doing"
+                    "the clients run in node pool `{name}`, which is being upgraded: they go down with its nodes, so \
+                     their results do not reflect the workload's availability"
                 );
-                let help = format!("put them in a pool of their own, or set `upgrade = false` for `{name}`");
+                let help = format!("move the clients to a separate node pool, or set `upgrade = false` for `{name}`");
                 problems.report(Problem::warning(code::VALUE, message, item.place()).help(help));
             }
             Some(Place::Pool(pool))
         }
         Some(("app", name)) => {
             let names = known.apps.iter().map(|app| app.spec.name.as_str());
-            reference(problems, item, name, "app", names).map(|index| Place::App(AppId::from_index(index)))
+            reference(problems, item, name, "workload", names).map(|index| Place::App(AppId::from_index(index)))
         }
         None if text == "outside" => {
             if known.apps[via.unwrap_or(known.app).index()].spec.service != ServiceKind::LoadBalancer {
-                let message = "clients outside need a service of type LoadBalancer";
-                let help = "set `service = \"LoadBalancer\"` for the app";
+                let message = "clients outside the cluster need a Service of type LoadBalancer";
+                let help = "set `service = \"LoadBalancer\"` on the workload that the clients connect to";
                 problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
             }
             Some(Place::Outside)
         }
         Some(_) | None => {
             let message = format!("`{}` cannot be \"{text}\"", item.path());
-            let help = "write \"pool:NAME\", \"app:NAME\" or \"outside\"";
+            let help = "use \"pool:NAME\", \"app:NAME\" or \"outside\"";
             problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
             None
         }
@@ -169,7 +170,9 @@ fn steps(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<RateStep> {
         reader.finish();
         let (Some(begin), Some(rate)) = (begin, rate) else { continue };
         if steps.last().is_some_and(|last| last.at >= begin) {
-            let message = format!("the step at {begin} must come after the one before it");
+            let message = format!(
+                "traffic `steps` must be in time order: the step at {begin} is not later than the previous one"
+            );
             lower.problems.report(Problem::error(code::VALUE, message, at.place()));
         }
         steps.push(RateStep { at: begin, rate });
@@ -182,7 +185,7 @@ fn steps(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<RateStep> {
 
 fn wave_of(lower: &mut Lower<'_>, item: &Item<'_>) -> Option<Wave> {
     if !item.is_given() || (item.is_string() && item.string() == Some("none")) {
-        let comment = if item.is_given() { "" } else { "  # default: rollproof: a constant rate" };
+        let comment = if item.is_given() { "" } else { "  # default: rollproof's choice: a constant request rate" };
         lower.page.line(&format!("wave = \"none\"{comment}"));
         return None;
     }

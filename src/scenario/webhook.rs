@@ -12,7 +12,12 @@ use crate::world::spec::{WebhookRule, WebhookSpec};
 
 /// `[[webhook]]`, its name, app, rules and exemptions excepted.
 pub(super) static WEBHOOK: Section = Section {
-    entry: &table("webhook", "An admission webhook, answered by the pods of an app.", &WEBHOOK_SETTINGS, &[V1]),
+    entry: &table(
+        "webhook",
+        "An admission webhook that is served by the pods of a workload.",
+        &WEBHOOK_SETTINGS,
+        &[V1],
+    ),
     optionals: &[],
 };
 const V1: &str = "kubernetes pkg/apis/admissionregistration/v1/defaults.go";
@@ -21,21 +26,23 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
         "type",
         Kind::Choice(&["validating", "mutating"]),
         "\"validating\"",
-        "Validating webhooks are asked at the same time, mutating ones before them, one after the other.",
-        "rollproof: the commoner kind",
+        "Type of admission webhook. Mutating webhooks are called first, one at a time; validating webhooks are then \
+         called in parallel.",
+        "rollproof's choice: validating webhooks are more common",
     ),
     setting(
         "failure_policy",
         Kind::Choice(&["Fail", "Ignore"]),
         "\"Fail\"",
-        "failurePolicy: whether a write is refused, or passes, when nobody answers.",
+        "Whether an API request is rejected (`Fail`) or admitted (`Ignore`) when the webhook does not respond \
+         (failurePolicy).",
         V1,
     ),
     setting(
         "timeout",
         Kind::Duration { min: Span::secs(1), max: Span::secs(30) },
         "\"10s\"",
-        "timeoutSeconds: how long a server waits for an answer.",
+        "How long the API server waits for the webhook to respond (timeoutSeconds).",
         V1,
     ),
 ];
@@ -83,12 +90,12 @@ fn one(
     let rules: Vec<WebhookRule> = rules_item.items().iter().filter_map(|item| rule(lower, item)).collect();
     let of = |lower: &Lower<'_>, item: &Item<'_>| {
         let known = apps.iter().map(|app| app.spec.name.as_str());
-        reference(lower.problems, item, item.string()?, "app", known).map(AppId::from_index)
+        reference(lower.problems, item, item.string()?, "workload", known).map(AppId::from_index)
     };
     let exempt: Vec<AppId> = exempt_item.items().iter().filter_map(|item| of(lower, item)).collect();
     let name = name_item.name()?.to_owned();
     if before.iter().any(|webhook| webhook.name == name) {
-        let message = format!("two webhooks are called `{name}`");
+        let message = format!("duplicate webhook name `{name}`");
         lower.problems.report(Problem::error(code::DUPLICATE, message, name_item.place()));
     }
     let app = of(lower, &app_item)?;
@@ -121,10 +128,10 @@ fn rule(lower: &Lower<'_>, item: &Item<'_>) -> Option<WebhookRule> {
             Some(WebhookRule { operation: operation.to_owned(), resource: resource.to_owned() })
         }
         None => {
-            let message = format!("`{text}` is no rule of a webhook");
+            let message = format!("`{text}` is not a supported webhook rule");
             let help = format!(
-                "write an operation ({}) and a resource ({}), such as \"CREATE pods\"; of leases only those of nodes \
-                 are asked about here",
+                "write an operation ({}) and a resource ({}), such as \"CREATE pods\"; `leases` matches only node \
+                 Leases",
                 OPERATIONS.join(", "),
                 RESOURCES.join(", ")
             );
@@ -162,7 +169,7 @@ mod tests {
     fn what_is_no_rule_is_refused_and_says_what_is() {
         for text in ["rules = [\"UPDATE secrets\"]\n", "rules = [\"pods\"]\n"] {
             let refused = with(text).expect_err("it is wrong");
-            assert!(refused.contains("is no rule of a webhook") && refused.contains("leases"), "{refused}");
+            assert!(refused.contains("is not a supported webhook rule") && refused.contains("leases"), "{refused}");
         }
     }
 }

@@ -1,0 +1,125 @@
+//! Setting records of `[app.NAME.traffic.NAME]`, a group of clients.
+
+use super::record::{count, flag, period, setting, span, table};
+use super::section::{Optional, Section};
+use crate::config::{Kind, Setting};
+
+/// `[app.NAME.traffic.NAME]`, its place, steps and wave aside.
+pub(super) static GROUP: Section = Section {
+    entry: &table(
+        "traffic",
+        "A group of identical clients that send requests to the workload.",
+        &GROUP_SETTINGS,
+        &[OURS],
+    ),
+    optionals: &[&RETRY_BUDGET],
+};
+const OURS: &str = "rollproof's choice: the simplest client behaviour";
+static GROUP_SETTINGS: [Setting; 11] = [
+    setting(
+        "connections",
+        Kind::Choice(&["new", "kept-alive", "stream"]),
+        "\"new\"",
+        "How clients connect. `new`: one connection per request; `kept-alive`: a pool of keep-alive connections; \
+         `stream`: long-lived streams.",
+        OURS,
+    ),
+    setting(
+        "pool",
+        Kind::Choice(&["fixed", "last-used"]),
+        "\"fixed\"",
+        "How clients reuse keep-alive connections. `fixed`: each request uses any of `pool_size` connections; \
+         `last-used`: the pool grows on demand and each request uses the most recently used idle connection (Go \
+         net/http, Apache HttpAsyncClient).",
+        OURS,
+    ),
+    count(
+        ("pool_size", "connections"),
+        (1, 100_000),
+        "2",
+        "Number of keep-alive connections per client, with `connections = \"kept-alive\"` and `pool = \"fixed\"`.",
+        "Go net/http: DefaultMaxIdleConnsPerHost",
+    ),
+    count(
+        ("streams", "streams"),
+        (1, 1_000_000),
+        "10",
+        "Total number of streams that the client group keeps open, with `connections = \"stream\"`.",
+        OURS,
+    ),
+    setting(
+        "rps",
+        Kind::Rate,
+        "10",
+        "Total requests per second that the client group sends at the start of the run.",
+        OURS,
+    ),
+    setting(
+        "arrivals",
+        Kind::Choice(&["constant", "poisson"]),
+        "\"poisson\"",
+        "Request arrival pattern: `constant` uses equal intervals; `poisson` uses independent random intervals.",
+        "rollproof's choice: Poisson arrivals model many independent clients",
+    ),
+    period(
+        "timeout",
+        "\"5s\"",
+        "Client timeout for a request or a connection attempt.",
+        "rollproof's choice: Go's HTTP client has no default timeout, and callers typically set a few seconds",
+    ),
+    count(("retries", "tries"), (0, 100), "0", "Maximum number of times that a client retries a failed request.", OURS),
+    span(
+        "retry_backoff",
+        "\"100ms\"",
+        "How long a client waits before it retries a failed request.",
+        "gRPC retry design: its example sets initialBackoff to 0.1s",
+    ),
+    flag(
+        "idempotent",
+        "true",
+        "Whether requests are idempotent, so that the client library can resend one when a reused connection turns \
+         out to be closed.",
+        "Go net/http Transport: GET and HEAD requests count as idempotent",
+    ),
+    setting(
+        "mode",
+        Kind::Choice(&["interval", "per-request"]),
+        "\"interval\"",
+        "How requests are simulated: `interval` counts them in aggregate between cluster state changes; \
+         `per-request` simulates each one.",
+        "rollproof's choice: aggregate counting gives the same distribution and is faster",
+    ),
+];
+static RETRY_BUDGET: Optional = Optional {
+    entry: table("retry-budget", Optional::ABOUT, &RETRY_BUDGET_SETTING, &[OURS]),
+    word: "none",
+    absent: true,
+};
+static RETRY_BUDGET_SETTING: [Setting; 1] = [setting(
+    "retry_budget",
+    Kind::Ratio,
+    "0.2",
+    "Retry budget: the maximum number of retries, as a fraction of all requests. `none` means no limit.",
+    "Envoy: budget_percent 20",
+)];
+
+/// `wave` of a group.
+pub(super) static WAVE: Section = Section {
+    entry: &table(
+        "wave",
+        "A periodic variation of the request rate, such as a daily traffic cycle.",
+        &WAVE_SETTINGS,
+        &[OURS],
+    ),
+    optionals: &[],
+};
+static WAVE_SETTINGS: [Setting; 2] = [
+    period("period", "\"24h\"", "Length of one full traffic cycle.", "rollproof's choice: a daily cycle"),
+    setting(
+        "amplitude",
+        Kind::Ratio,
+        "0.5",
+        "How far the request rate rises above and falls below the base rate, as a fraction of the base rate.",
+        OURS,
+    ),
+];
