@@ -5,6 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::config::printed::printed;
 use crate::config::{Diagnostics, Place, Sources, Table, Value, ValueKind, parse};
 
+/// The top-level description. It does not affect the simulation, and its wording differs between releases, so it is
+/// never compared: a lab folder started with an earlier release must still pass.
+const ABOUT: &str = "about";
+
 /// The paths that differ between two plans, outside the open ones, in order. Order and layout of a file do not count.
 pub fn changed(start: &str, edited: &str, open: &[&str]) -> Vec<String> {
     let (start, edited) = (values(start, open), values(edited, open));
@@ -24,7 +28,7 @@ fn values(text: &str, open: &[&str]) -> BTreeMap<String, String> {
 fn collect(table: &Table, above: &str, open: &[&str], found: &mut BTreeMap<String, String>) {
     for (key, value) in &table.entries {
         let path = if above.is_empty() { key.name.clone() } else { format!("{above}.{}", key.name) };
-        if open.contains(&path.as_str()) {
+        if path == ABOUT || open.contains(&path.as_str()) {
             continue;
         }
         if let ValueKind::Table(inner) = &value.kind {
@@ -61,6 +65,20 @@ mod tests {
     fn what_is_open_or_only_laid_out_anew_is_no_change() {
         let start = "a = 1\n[b]\nc = 2\nd = 3\n";
         assert!(changed(start, "b = { d = 3, c = 9 } # mine\na = 1\n", &["b.c"]).is_empty());
+    }
+
+    #[test]
+    fn the_top_level_about_may_be_reworded_or_removed() {
+        let start = "about = \"New wording.\"\na = 1\n";
+        assert!(changed(start, "about = \"Old wording.\"\na = 1\n", &[]).is_empty());
+        assert!(changed(start, "a = 1\n", &[]).is_empty());
+        assert_eq!(changed(start, "about = \"Old wording.\"\na = 2\n", &[]), ["a"]);
+    }
+
+    #[test]
+    fn name_and_nested_about_keys_stay_locked() {
+        let start = "name = \"x\"\n[b]\nabout = \"x\"\n";
+        assert_eq!(changed(start, &start.replace('x', "y"), &[]), ["b.about", "name"]);
     }
 
     #[test]
