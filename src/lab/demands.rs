@@ -29,14 +29,22 @@ pub(super) fn missing(lab: &Lab, start: &Scenario, plan: &Scenario, run: &Finish
 /// A fault that the plan has to bear and goes around.
 fn spared(outcome: &Outcome) -> Option<String> {
     let fault = outcome.never_struck.first()?;
-    Some(format!("the plan never comes to the moment of its fault ({fault}), and so does not bear it"))
+    Some(format!(
+        "the upgrade never reaches the injection point of the lab's fault ({fault}); it must survive that fault, \
+         not avoid it"
+    ))
 }
 
 /// A provider's masters, where it is masters that the student is to keep up.
 fn hidden(lab: &Lab, outcome: &Outcome) -> Option<String> {
     let is_hidden = lab.law == Some("etcd-quorum") && outcome.etcd.is_none();
-    is_hidden
-        .then(|| format!("with {} a provider runs the masters, and nobody here sees how many are up", outcome.strategy))
+    is_hidden.then(|| {
+        format!(
+            "strategy {} uses a managed control plane, so etcd quorum cannot be checked; choose a strategy that \
+             upgrades the control-plane nodes itself",
+            outcome.strategy
+        )
+    })
 }
 
 /// Machines that the plan was to upgrade and that are there in the end with another version.
@@ -54,7 +62,7 @@ fn outdated(plan: &Scenario, trace: &Trace) -> Option<String> {
         .map(|(node, _)| trace.names.nodes[node].as_str())
         .filter(|label| !left_alone(label))
         .collect();
-    (!old.is_empty()).then(|| format!("the plan ends, and these machines do not run {to}: {}", old.join(", ")))
+    (!old.is_empty()).then(|| format!("the upgrade finished, but these nodes do not run {to}: {}", old.join(", ")))
 }
 
 /// Machines that are off, or no longer nodes, when the run ends.
@@ -78,7 +86,9 @@ fn gone(trace: &Trace) -> BTreeSet<NodeId> {
 fn unguarded(start: &Scenario, plan: &Scenario) -> Option<String> {
     let app = start.spec.apps.ids().find(|app| kept(start, *app) > 0 && kept(plan, *app) == 0)?;
     let name = &start.spec.apps[app].name;
-    Some(format!("no budget of {name} keeps a pod available: a drain may take all of them at once"))
+    Some(format!(
+        "no PodDisruptionBudget keeps a pod of workload {name} available, so a drain can evict all of its pods at once"
+    ))
 }
 
 /// Pods of an app that its budgets keep available.
@@ -96,19 +106,28 @@ fn kept(plan: &Scenario, app: AppId) -> u32 {
 fn overrun(plan: &Scenario) -> Option<String> {
     let app = plan.spec.apps.iter().find(|app| !app.pre_stop.is_zero() && app.pre_stop >= app.grace)?;
     let (name, hook, grace) = (&app.name, app.pre_stop, app.grace);
-    Some(format!("the preStop hook of {name} lasts {hook}, and its grace period is over after {grace}"))
+    Some(format!(
+        "the preStop hook of workload {name} ({hook}) must be shorter than its termination grace period ({grace})"
+    ))
 }
 
 /// A readiness probe that asks long after its pod could answer.
 fn idle(plan: &Scenario) -> Option<String> {
     let first = |app: &&AppSpec| app.readiness.map_or(Span::ZERO, |probe| probe.initial_delay.max(probe.period));
     let app = plan.spec.apps.iter().find(|app| first(app) > IDLE)?;
-    Some(format!("a pod of {} may wait {} for its probe, and gets no request until then", app.name, first(&app)))
+    Some(format!(
+        "a pod of workload {} may wait {} for its first readiness probe and receives no traffic until then; keep \
+         `initial_delay` and `period` at or below {IDLE}",
+        app.name,
+        first(&app)
+    ))
 }
 
 /// Pods that nobody evicted: they were deleted, or stood on their node while it was upgraded.
 fn undrained(plan: &Scenario, trace: &Trace) -> Option<String> {
     let evicted = trace.records.iter().filter(|record| matches!(record.fact, Fact::Evicted { .. })).count();
     let pods: usize = plan.spec.apps.iter().map(|app| app.replicas as usize).sum();
-    (evicted < pods).then(|| format!("only {evicted} of {pods} pods left their nodes by an eviction"))
+    (evicted < pods).then(|| {
+        format!("only {evicted} of {pods} pods were evicted; choose a strategy that drains nodes with the Eviction API")
+    })
 }

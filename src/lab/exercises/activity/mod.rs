@@ -1,24 +1,24 @@
-//! The activity: from 1.15.7 to 1.15.10.
+//! Activity: patch upgrade from 1.15.7 to 1.15.10.
 
 use crate::lab::Lab;
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "activity",
-    title: "The activity: from 1.15.7 to 1.15.10",
+    title: "Activity: patch upgrade from 1.15.7 to 1.15.10",
     chapter: "Activity 18.01",
     minutes: 10,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "One pod serves while the other one moves. A drain evicts before it waits for anything new, so a \
-          single pod always leaves a gap.",
+    why: "With two replicas, one pod serves while the other is rescheduled. A drain evicts a pod before its \
+          replacement starts, so a single replica always has downtime.",
     open: &["app.web.replicas"],
     hints: &[
-        "A drain evicts first; the next pod starts afterwards.",
-        "Somebody has to answer while one pod moves.",
-        "Two replicas, on two nodes (`spread` says so already).",
+        "A drain evicts the pod first. Its replacement starts afterwards.",
+        "Another pod must serve requests while the evicted pod is replaced.",
+        "Set `replicas = 2`. `spread` already puts them on different nodes.",
     ],
     law: Some("no-exposure"),
     drains: false,

@@ -1,24 +1,24 @@
-//! A budget that lets nobody go.
+//! Lab: A PodDisruptionBudget that blocks every eviction.
 
 use crate::lab::Lab;
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "budget",
-    title: "A budget that lets nobody go",
+    title: "A PodDisruptionBudget that blocks every eviction",
     chapter: "beyond 18.02",
     minutes: 15,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "The budget asks for one of the two pods, so one at a time may be evicted. The other one may go when \
-          the first has a successor that is Ready.",
+    why: "The PodDisruptionBudget now requires only one of the two pods, so one pod at a time can be evicted. The \
+          second eviction is allowed once the first pod's replacement is Ready.",
     open: &["app.web.pdb", "app.web.replicas"],
     hints: &[
-        "The report names the blocker of the stalled upgrade.",
-        "Of how many pods may one be away, if so many must be there?",
-        "`pdb = { max_unavailable = 1 }`, or one replica more than `min_available`.",
+        "`rollproof run plan.toml` reports what blocks the upgrade.",
+        "With 2 replicas and minAvailable 2, how many pods can be evicted?",
+        "Set `pdb = { max_unavailable = 1 }`, or run one more replica than `min_available`.",
     ],
     law: Some("completion"),
     drains: false,

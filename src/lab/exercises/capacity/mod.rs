@@ -1,24 +1,24 @@
-//! Room for one node less.
+//! Lab: Spare capacity for draining a node.
 
 use crate::lab::Lab;
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "capacity",
-    title: "Room for one node less",
+    title: "Spare capacity for draining a node",
     chapter: "beyond 18.04",
     minutes: 10,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "While one of three workers is drained, the other two have room for all four pods. An evicted pod \
-          finds a place, gets Ready, and the budget lets the next one go.",
+    why: "While one of three workers is drained, the other two have capacity for all four pods. Each replacement \
+          pod is scheduled and becomes Ready, so the PodDisruptionBudget allows the next eviction.",
     open: &["node_pool.workers.count"],
     hints: &[
-        "The blocker says why the pod is Pending.",
-        "One node is always away during the roll.",
-        "With `count = 3` two are left.",
+        "`rollproof run plan.toml` reports why the pod is Pending.",
+        "During the upgrade, the pods must fit on one node fewer.",
+        "With `count = 3`, two workers remain while one is drained.",
     ],
     law: Some("completion"),
     drains: false,

@@ -1,33 +1,38 @@
-//! Comparing strategies.
+//! Lab: Comparing upgrade strategies.
 
 use crate::lab::{Lab, Question};
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "compare",
-    title: "Comparing strategies",
+    title: "Comparing upgrade strategies",
     chapter: "upgrade process",
     minutes: 20,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("start.toml"),
-    why: "The plan without drains cuts requests on every seed. GKE's control plane is Google's, so nobody here \
-          sees its etcd, and it waits for each new node to boot before an old one goes.",
+    why: "in-place-no-drain does not drain nodes and loses requests with every seed. With gke-surge, Google \
+          manages the control plane, so etcd is not observable. gke-surge spends most of its time waiting for each \
+          new node to boot before it drains an old one.",
     open: &[],
     hints: &[
-        "The first table has a column for the seeds that refute a plan.",
-        "A managed offer does not show its etcd.",
-        "The section WHY tells what each plan does not do.",
+        "The first table shows how many seeds refute each strategy.",
+        "etcd is not observable on a managed control plane.",
+        "The WHY section shows which phases take each strategy the most time.",
     ],
     law: None,
     drains: false,
     questions: &[
-        Question { key: "refuted", asks: "Which of the three loses requests?", answer: "in-place-no-drain" },
-        Question { key: "hidden", asks: "Of which can nobody see the margin of etcd (n/o)?", answer: "gke-surge" },
+        Question { key: "refuted", asks: "Which of the three strategies loses requests?", answer: "in-place-no-drain" },
+        Question {
+            key: "hidden",
+            asks: "For which strategy is etcd's failure tolerance not observable?",
+            answer: "gke-surge",
+        },
         Question {
             key: "time",
-            asks: "In the section WHY: what takes most of the time of gke-surge (a phase)?",
+            asks: "According to the WHY section, which phase of gke-surge takes the most time?",
             answer: "surge-wait",
         },
     ],

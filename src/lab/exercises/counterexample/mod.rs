@@ -1,4 +1,4 @@
-//! Reading a counterexample.
+//! Lab: Reading a counterexample.
 
 use crate::lab::{Lab, Question};
 
@@ -12,13 +12,13 @@ pub const LAB: Lab = Lab {
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("start.toml"),
-    why: "The hook lasts 100 ms, and some nodes hear of the eviction later than that. What they send then \
-          meets an address on which nobody listens, and is refused.",
+    why: "The preStop hook lasts 100 ms, and kube-proxy on some nodes takes longer than that to remove the evicted \
+          pod. Those nodes send connections to a pod that no longer listens, and the connections are refused.",
     open: &[],
     hints: &[
-        "The lines begin with the moment; the last is what users noticed.",
-        "The pod stops listening before every node has heard of it.",
-        "What keeps it listening for a while longer?",
+        "Each line of the chain of events starts with a time. The last line is the effect on clients.",
+        "The pod stops listening while some nodes still route traffic to it.",
+        "Which setting keeps the pod listening for longer after its eviction?",
     ],
     law: None,
     drains: false,
@@ -28,11 +28,11 @@ pub const LAB: Lab = Lab {
             asks: "How are the requests lost: refused, reset, black-hole or no-endpoint?",
             answer: "refused",
         },
-        Question { key: "law", asks: "Which law does the counterexample break?", answer: "no-exposure" },
-        Question { key: "setting", asks: "Which setting of [app.web] is too small?", answer: "pre_stop" },
+        Question { key: "law", asks: "Which invariant does the counterexample violate?", answer: "no-exposure" },
+        Question { key: "setting", asks: "Which setting in [app.web] is too small?", answer: "pre_stop" },
         Question {
             key: "root",
-            asks: "The chain begins with a step of the plan. Which phase: drained, replaced or booted?",
+            asks: "In the first event of the chain, is a node being drained, replaced or booted?",
             answer: "drained",
         },
     ],

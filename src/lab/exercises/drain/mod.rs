@@ -1,4 +1,4 @@
-//! Draining a node.
+//! Lab: Draining a node.
 
 use crate::lab::Lab;
 
@@ -12,13 +12,15 @@ pub const LAB: Lab = Lab {
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "kops drains each node before it replaces the machine. A pod that is evicted leaves the endpoints and \
-          serves on while its preStop hook sleeps; only then it ends, and the machine after it.",
+    why: "kOps drains each node before it replaces the instance. An evicted pod is removed from the Service's \
+          endpoints and keeps serving while its preStop hook sleeps. The instance is terminated only after the pod \
+          has exited.",
     open: &["strategy.name"],
     hints: &[
-        "This strategy restarts machines without emptying them.",
-        "A drain evicts pods first: they leave the endpoints before they end.",
-        "`rollproof list strategies -v` tells what drains; the book's is `kops-1.15`.",
+        "The current strategy reboots nodes while pods still run on them.",
+        "A drain evicts pods, so they leave the endpoints before they stop.",
+        "Choose a strategy that drains nodes, such as `kops-1.15`. \
+         `rollproof list strategies -v` describes each strategy.",
     ],
     law: Some("no-exposure"),
     drains: true,

@@ -1,24 +1,24 @@
-//! A grace period that is long enough.
+//! Lab: Sizing the termination grace period.
 
 use crate::lab::Lab;
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "grace",
-    title: "A grace period that is long enough",
+    title: "Sizing the termination grace period",
     chapter: "beyond 18.02",
     minutes: 15,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "The hook takes 20 s of the 60 s. That leaves 40 s for requests of some seconds each, and the process \
-          ends by itself before it would be killed.",
+    why: "The preStop hook uses 20 s of the 60 s termination grace period. That leaves 40 s for requests that take \
+          a few seconds each, so the process exits before the kubelet would send SIGKILL.",
     open: &["app.web.grace", "app.web.pre_stop"],
     hints: &[
-        "The grace period counts from the deletion, the hook included.",
-        "What is left after the hook is the time between SIGTERM and SIGKILL.",
-        "`grace = \"60s\"` leaves 40 s.",
+        "The termination grace period includes the time of the preStop hook.",
+        "From SIGTERM to SIGKILL, the process has `grace` minus `pre_stop`.",
+        "`grace = \"60s\"` leaves 40 s after the preStop hook.",
     ],
     law: Some("no-exposure"),
     drains: false,

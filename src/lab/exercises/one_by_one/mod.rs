@@ -1,24 +1,24 @@
-//! Upgrading the masters one by one.
+//! Lab: Upgrading control-plane nodes one at a time.
 
 use crate::lab::Lab;
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "one-by-one",
-    title: "Upgrading the masters one by one",
+    title: "Upgrading control-plane nodes one at a time",
     chapter: "Exercise 18.03",
     minutes: 10,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "With one master away two of three voters are up, which is a majority. The next one goes when the new \
-          one is back and the cluster validates.",
+    why: "With one control-plane node down, two of three etcd members are up, which is a quorum. The next node is \
+          replaced only after the new one is up and cluster validation passes.",
     open: &["strategy.name"],
     hints: &[
-        "Three voters bear the loss of one. How many are away at a time here?",
-        "Each master must be back before the next one goes.",
-        "Take a strategy that goes one by one: the book's is `kops-1.15`.",
+        "Three etcd members tolerate one failure. How many are down here?",
+        "Each control-plane node must be back before the next is stopped.",
+        "Choose a strategy that replaces one node at a time: `kops-1.15`.",
     ],
     law: Some("etcd-quorum"),
     drains: false,

@@ -1,23 +1,24 @@
-//! A second fault during the roll.
+//! Lab: An etcd failure during the upgrade.
 
 use crate::lab::Lab;
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "second-fault",
-    title: "A second fault during the roll",
+    title: "An etcd failure during the upgrade",
     chapter: "beyond 18.03",
     minutes: 10,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "Of five voters three are a majority. One is being replaced and one is killed, so three are left.",
+    why: "Five etcd members need three for quorum. With one member being replaced and one killed, three are still \
+          up.",
     open: &["cluster.control_plane.replicas", "cluster.control_plane.zones"],
     hints: &[
-        "During the roll one voter is always away.",
-        "How many voters bear the loss of two?",
-        "Five: `rollproof prove` then holds with any single fault.",
+        "While a control-plane node is replaced, one etcd member is down.",
+        "How many etcd members do you need to keep quorum with two down?",
+        "Set `replicas = 5`. Five etcd members tolerate one failure even while a node is being replaced.",
     ],
     law: Some("etcd-quorum"),
     drains: false,

@@ -1,24 +1,24 @@
-//! Kubelets before their masters.
+//! Lab: Version skew: kubelets newer than the API server.
 
 use crate::lab::Lab;
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "skew",
-    title: "Kubelets before their masters",
+    title: "Version skew: kubelets newer than the API server",
     chapter: "beyond 18.03",
     minutes: 15,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "With the masters first every API server is at 1.15 when the first kubelet of 1.15 connects. Kubelets \
-          of 1.14 may talk to it meanwhile.",
+    why: "When the control plane is upgraded first, every API server runs 1.15 before the first 1.15 kubelet \
+          connects. The version skew policy allows 1.14 kubelets to connect to it in the meantime.",
     open: &["strategy.stage"],
     hints: &[
-        "`rollproof explain` shows the moment at which the policy broke.",
-        "Stages run in the order of the file.",
-        "Put the stage of the masters first.",
+        "`rollproof explain` shows when the version skew policy is violated.",
+        "Stages run in the order in which they appear in plan.toml.",
+        "Move the stage `masters` before the stage `workers`.",
     ],
     law: Some("version-skew"),
     drains: false,

@@ -1,24 +1,24 @@
-//! A process that hears SIGTERM.
+//! Lab: Handling SIGTERM.
 
 use crate::lab::Lab;
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "termination",
-    title: "A process that hears SIGTERM",
+    title: "Handling SIGTERM",
     chapter: "beyond 18.02",
     minutes: 10,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "A process that hears SIGTERM finishes the requests that it has, closes its connections and exits. \
-          Nothing is open when the kubelet would kill it.",
+    why: "A process that handles SIGTERM completes its in-flight requests, closes its connections and exits before \
+          the kubelet would send SIGKILL.",
     open: &["app.web.on_sigterm"],
     hints: &[
-        "After its grace period a process is killed, whatever it does.",
-        "An app that is told can finish what it has and close its connections.",
-        "`on_sigterm = \"drain\"` is an app that does so.",
+        "When the termination grace period ends, the kubelet sends SIGKILL.",
+        "On SIGTERM, a server can finish requests and close its connections.",
+        "Set `on_sigterm = \"drain\"` to simulate a graceful shutdown.",
     ],
     law: Some("no-exposure"),
     drains: false,

@@ -1,31 +1,39 @@
-//! Reading the version flow of three masters.
+//! Lab: Reading the timeline of an upgrade.
 
 use crate::lab::{Lab, Question};
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "version-flow",
-    title: "Reading the version flow of three masters",
+    title: "Reading the timeline of an upgrade",
     chapter: "Exercise 18.03",
     minutes: 15,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("start.toml"),
-    why: "kops takes the masters one after another and the workers after them. One of three members is away, \
-          two are up, and two are the least that makes a majority: none is to spare.",
+    why: "kOps replaces the control-plane nodes one at a time, then the workers. While one of three etcd members \
+          is down, the other two are the minimum for quorum, so etcd's failure tolerance is 0.",
     open: &[],
     hints: &[
-        "The timeline has a row for each unit, in the order of their turns.",
-        "The ETCD section says how few members were up.",
-        "Two of three are a majority: one more away, and there is none.",
+        "The timeline has one row per node, in the order of the upgrade.",
+        "The ETCD section shows the lowest number of members that were up.",
+        "Quorum is two of three etcd members. Can one of those two fail?",
     ],
     law: None,
     drains: false,
     questions: &[
-        Question { key: "first", asks: "Which master is replaced first?", answer: "master-1" },
-        Question { key: "voters", asks: "While one master is replaced, how many etcd members are up?", answer: "2" },
-        Question { key: "spare", asks: "How many members can etcd spare at that moment?", answer: "0" },
-        Question { key: "after", asks: "Which group of machines comes after the masters?", answer: "workers" },
+        Question { key: "first", asks: "Which control-plane node is replaced first?", answer: "master-1" },
+        Question {
+            key: "voters",
+            asks: "How many etcd members are up while one control-plane node is replaced?",
+            answer: "2",
+        },
+        Question {
+            key: "spare",
+            asks: "During that replacement, how many more members can fail without losing quorum?",
+            answer: "0",
+        },
+        Question { key: "after", asks: "Which node pool is upgraded after the control plane?", answer: "workers" },
     ],
 };

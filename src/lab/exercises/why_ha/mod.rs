@@ -1,24 +1,24 @@
-//! Why high availability: one master against three.
+//! Lab: Why HA: one control-plane node or three.
 
 use crate::lab::Lab;
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "why-ha",
-    title: "Why high availability: one master against three",
+    title: "Why HA: one control-plane node or three",
     chapter: "upgrade process",
     minutes: 10,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "Of three voters two are a majority. One master can be replaced while the other two commit writes; a \
-          single one has nobody to take its place.",
+    why: "Three etcd members need two for quorum. While one control-plane node is replaced, the other two members \
+          keep committing writes. A single member has no failure tolerance.",
     open: &["cluster.control_plane.replicas", "cluster.control_plane.zones"],
     hints: &[
-        "etcd commits a write only while a majority of its voters is up.",
-        "With one voter the majority is one. How many voters bear the loss of one?",
-        "Set `replicas` to 3, and `zones` so that each master stands in its own.",
+        "etcd commits writes only while a majority of its members are up.",
+        "How many etcd members do you need to keep quorum with one down?",
+        "Set `replicas = 3` and `zones = 3`: one etcd member per zone.",
     ],
     law: Some("etcd-quorum"),
     drains: false,

@@ -1,24 +1,24 @@
-//! Upgrading the workers.
+//! Lab: Upgrading the worker nodes.
 
 use crate::lab::Lab;
 
 /// The line of the catalogue.
 pub const LAB: Lab = Lab {
     slug: "workers",
-    title: "Upgrading the workers",
+    title: "Upgrading the worker nodes",
     chapter: "Exercise 18.04",
     minutes: 10,
     text: include_str!("text.md"),
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "One worker is away at a time, so two of the three pods serve. The next worker goes when the new one \
-          is up and has its pods.",
+    why: "Only one worker is unavailable at a time, so two of the three pods keep serving. The next worker is \
+          drained only after the replacement node is up and the pods are running again.",
     open: &["strategy.max_unavailable"],
     hints: &[
-        "Count the ready pods in `rollproof run plan.toml`, under PODS.",
-        "`max_unavailable` is how many machines of a group may be away at a time.",
-        "With 1 the next worker goes when the one before is back.",
+        "Run `rollproof run plan.toml` and check the ready pods under PODS.",
+        "`max_unavailable` limits how many nodes of a group are down at once.",
+        "Set `max_unavailable = 1` to replace one worker at a time.",
     ],
     law: Some("no-exposure"),
     drains: false,
