@@ -16,7 +16,7 @@ pub const LAB: Lab = Lab {
           connects. The version skew policy allows 1.14 kubelets to connect to it in the meantime.",
     open: &["strategy.stage"],
     hints: &[
-        "`rollproof explain` shows when the version skew policy is violated.",
+        "`rollproof lab check` shows when the version skew policy is violated.",
         "Stages run in the order in which they appear in plan.toml.",
         "Move the stage `masters` before the stage `workers`.",
     ],
