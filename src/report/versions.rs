@@ -1,26 +1,27 @@
 //! Which versions the machines ran, and from when on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::figures::clock;
+use super::figures::{clock, counted};
 use super::finding::versions;
 use super::page::Page;
 use super::safe::padded;
 use crate::base::Version;
 use crate::observe::trace::Trace;
+use crate::world::ids::NodeId;
 use crate::world::messages::fact::Fact;
 
 /// Groups of machines shown.
 const GROUPS: usize = 8;
-/// What the masters are called beside the pools.
-const MASTERS: &str = "masters";
+/// The label of the control-plane nodes in the list of node pools.
+const MASTERS: &str = "control plane";
 
-/// When the first and the last machine of a group came with a version, seconds, and how many did.
-#[derive(Clone, Copy, Debug, PartialEq)]
+/// The nodes of a group that registered with one version, and the times of the first and last registration, in seconds.
+#[derive(Clone, Debug, PartialEq)]
 struct Arrivals {
     first: f64,
     last: f64,
-    machines: usize,
+    nodes: BTreeSet<NodeId>,
 }
 
 /// Each group of machines with the versions that came to it.
@@ -30,17 +31,52 @@ fn walks(trace: &Trace) -> Walks {
     let mut walks = Walks::new();
     for record in &trace.records {
         let Fact::NodeRegistered { node, version } = record.fact else { continue };
-        let group = match (trace.names.master_of.get(node).copied().flatten(), trace.names.nodes.get(node)) {
-            (Some(_), _) => MASTERS.to_owned(),
-            (None, Some(name)) => pool_of(name).to_owned(),
-            (None, None) => continue,
-        };
+        let Some(group) = group_of(trace, node) else { continue };
         let at = record.at.secs_f64();
-        let new = Arrivals { first: at, last: at, machines: 0 };
-        let arrivals = walks.entry(group).or_default().entry(version).or_insert(new);
-        (arrivals.last, arrivals.machines) = (at, arrivals.machines + 1);
+        let new = Arrivals { first: at, last: at, nodes: BTreeSet::new() };
+        let arrivals = walks.entry(group.to_owned()).or_default().entry(version).or_insert(new);
+        arrivals.last = at;
+        arrivals.nodes.insert(node);
     }
     walks
+}
+
+/// The name of a node's pool, or [`MASTERS`] for a control-plane node.
+fn group_of(trace: &Trace, node: NodeId) -> Option<&str> {
+    match trace.names.master_of.get(node).copied().flatten() {
+        Some(_) => Some(MASTERS),
+        None => trace.names.nodes.get(node).map(|name| pool_of(name)),
+    }
+}
+
+/// The version of each node that is running and registered at the end of the run. Nodes that exist from the start
+/// have version `initial` until they register again.
+fn final_versions(trace: &Trace, initial: Version) -> BTreeMap<NodeId, Version> {
+    let mut registered: BTreeMap<NodeId, Version> = trace.names.nodes.ids().map(|node| (node, initial)).collect();
+    let mut off: BTreeSet<NodeId> = BTreeSet::new();
+    for record in &trace.records {
+        match record.fact {
+            Fact::MachineLaunched { node } | Fact::NodeDeleted { node } => _ = registered.remove(&node),
+            Fact::NodeRegistered { node, version } => _ = registered.insert(node, version),
+            Fact::MachineOff { node } => _ = off.insert(node),
+            Fact::MachineUp { node } => _ = off.remove(&node),
+            _ => {}
+        }
+    }
+    registered.retain(|node, _| !off.contains(node));
+    registered
+}
+
+/// How many nodes reached a version, and when. `behind` is the number of other nodes still on an older version.
+fn progress(version: Version, arrivals: &Arrivals, behind: usize) -> String {
+    let reached = arrivals.nodes.len();
+    let all = counted((reached + behind) as u64, "node");
+    let nodes = if behind == 0 { all } else { format!("{reached} of {all}") };
+    let (first, last) = (clock(arrivals.first), clock(arrivals.last));
+    match reached == 1 || first == last {
+        true => format!("{nodes} reached {version} at {first}"),
+        false => format!("{nodes} reached {version} between {first} and {last}"),
+    }
 }
 
 /// A pool by a machine's label: that of `workers-2.1` is `workers`.
@@ -53,24 +89,22 @@ pub(super) fn pool_of(label: &str) -> &str {
 /// The section of versions; nothing where none changes.
 pub(super) fn section(page: &mut Page, trace: &Trace) {
     let Some((from, to)) = versions(trace).filter(|(from, to)| from != to) else { return };
-    let walks = walks(trace);
-    page.heading("VERSIONS", &format!("all machines began with {from}"));
+    let (walks, at_end) = (walks(trace), final_versions(trace, from));
+    page.heading("VERSIONS", &format!("upgrading from {from}"));
     let masters_first =
         walks.iter().filter(|(name, _)| *name == MASTERS).chain(walks.iter().filter(|(name, _)| *name != MASTERS));
     for (name, arrivals) in masters_first.take(GROUPS) {
-        let told = |(version, arrivals): (&Version, &Arrivals)| match arrivals.machines {
-            1 => format!("{version} at {}", clock(arrivals.first)),
-            machines => {
-                let (first, last) = (clock(arrivals.first), clock(arrivals.last));
-                format!("{version} from {first} on, all {machines} by {last}")
-            }
+        let told = |(version, arrivals): (&Version, &Arrivals)| {
+            let older = at_end.iter().filter(|(node, own)| **own < *version && !arrivals.nodes.contains(*node));
+            let behind = older.filter(|(node, _)| group_of(trace, **node) == Some(name.as_str())).count();
+            progress(*version, arrivals, behind)
         };
         // Machines that come again with the old version are no step.
         let steps: Vec<String> = arrivals.iter().filter(|(version, _)| **version > from).map(told).collect();
-        let steps = if steps.is_empty() { format!("never {to}") } else { steps.join(", ") };
+        let steps = if steps.is_empty() { format!("no node reached {to}") } else { steps.join("; ") };
         page.paragraph(&format!("  {}  ", padded(name, 14)), &steps);
     }
-    page.more("  ", walks.len().saturating_sub(GROUPS), " pools");
+    page.more("  ", walks.len().saturating_sub(GROUPS), " node pools");
 }
 
 #[cfg(test)]
@@ -84,10 +118,30 @@ mod tests {
         section(&mut page, &sample::book_trace());
         let text = page.finish();
         assert!(
-            text.starts_with("\nVERSIONS  all machines began with 1.14.10\n  masters         1.15.7 from "),
+            text.starts_with("\nVERSIONS  upgrading from 1.14.10\n  control plane   3 nodes reached 1.15.7 "),
             "{text}"
         );
-        assert!(text.contains("\n  nodes           1.15.7 from "), "{text}");
+        assert!(text.contains("\n  nodes           3 nodes reached 1.15.7 between "), "{text}");
+    }
+
+    #[test]
+    fn a_stalled_upgrade_counts_the_nodes_that_kept_the_old_version() {
+        let stopped_at = |seconds: f64| {
+            let mut trace = sample::book_trace();
+            trace.records.retain(|record| record.at.secs_f64() < seconds);
+            // A replacement that was never launched is not in the trace of a real run.
+            let launched = trace.records.iter().filter(|record| matches!(record.fact, Fact::MachineLaunched { .. }));
+            let nodes = 6 + launched.count();
+            trace.names.nodes = trace.names.nodes.iter().take(nodes).cloned().collect();
+            let mut page = Page::new(false);
+            section(&mut page, &trace);
+            page.finish()
+        };
+        let text = stopped_at(1560.0);
+        assert!(text.contains("  control plane   3 nodes reached 1.15.7 between 3:25 and 13:27\n"), "{text}");
+        assert!(text.contains("  nodes           2 of 3 nodes reached 1.15.7 between 19:39 and 24:52\n"), "{text}");
+        let text = stopped_at(1247.0);
+        assert!(text.contains("  nodes           1 of 3 nodes reached 1.15.7 at 19:39\n"), "{text}");
     }
 
     #[test]
