@@ -40,7 +40,7 @@ pub enum Unsound {
     #[error(transparent)]
     Fails(Box<Found>),
     /// Too few cases could be drawn to say anything: why.
-    #[error("too few cases could be drawn: {0}")]
+    #[error("could not generate enough test cases: {0}")]
     Undrawn(String),
 }
 
@@ -81,11 +81,11 @@ impl std::error::Error for Found {}
 
 impl fmt::Display for Found {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}: case {} fails: {}", self.name, self.drawn, self.why)?;
+        writeln!(f, "property {} failed on test case {}: {}", self.name, self.drawn, self.why)?;
         if let Err(why) = &self.file {
-            writeln!(f, "its scenario could not be written: {why}")?;
+            writeln!(f, "could not write the failing scenario to a file: {why}")?;
         }
-        writeln!(f, "replay: {}\n\n{}", self.command(), self.case.toml())
+        writeln!(f, "reproduce: {}\n\n{}", self.command(), self.case.toml())
     }
 }
 
@@ -140,7 +140,10 @@ impl Search {
 
     fn written(&self, case: &Case) -> Result<PathBuf, String> {
         let file = self.folder.join(format!("{}.toml", self.name));
-        let head = format!("# {} fails. It replays with `rollproof run` and --seed {}.\n\n", self.name, case.seed);
+        let head = format!(
+            "# Property {} fails on this scenario. Reproduce it with `rollproof run` and --seed {}.\n\n",
+            self.name, case.seed
+        );
         std::fs::create_dir_all(&self.folder)
             .and_then(|()| std::fs::write(&file, head + &case.toml()))
             .map_err(|error| format!("{}: {error}", file.display()))?;

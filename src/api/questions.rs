@@ -101,7 +101,8 @@ impl Scenario {
     /// When there is no variant, no seed or no such confidence, or a run could not come to its end.
     pub fn compare(&self, variants: &[Variant], seeds: u64, confidence: f64) -> Result<Comparison, Unanswered> {
         if variants.is_empty() || seeds == 0 || !(confidence > 0.0 && confidence < 1.0) {
-            let said = "a comparison needs variants, seeds, and a confidence above 0 and below 1";
+            let said =
+                "a comparison needs at least one variant, at least one seed, and a confidence strictly between 0 and 1";
             return Err(Unanswered::Mistaken(said.to_owned()));
         }
         Ok(with_work(|work| compare(self, variants, (seeds, confidence), work))?)

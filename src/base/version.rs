@@ -34,7 +34,7 @@ impl fmt::Display for Version {
 
 /// The text is no version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not a version; write two or three numbers, as \"1.34\" or \"1.14.10\"")]
+#[error("`{0}` is not a valid version; use two or three numbers, such as \"1.34\" or \"1.14.10\"")]
 pub struct NotAVersion(pub String);
 
 impl FromStr for Version {

@@ -118,7 +118,11 @@ impl<E: Copy> Queue<E> {
     /// `at` must not lie before the last popped time: debug builds panic, release builds let it fire at once.
     #[inline]
     pub fn push(&mut self, at: Time, event: E) -> u64 {
-        debug_assert!(at.nanos() >= self.now, "an event at {at:?} lies in the past of {}", self.now);
+        debug_assert!(
+            at.nanos() >= self.now,
+            "cannot schedule an event at {at:?}, before the current time ({} ns)",
+            self.now
+        );
         let seq = self.next_seq;
         self.next_seq += 1;
         self.len += 1;
@@ -134,7 +138,10 @@ impl<E: Copy> Queue<E> {
     /// Adds an event as if that had been done when only so many were [`pushed`](Queue::pushed): before those of its time
     /// that came later. All events before `at` must have left, and none may be added before it.
     pub(crate) fn push_as_of(&mut self, pushed: u64, at: Time, event: E) {
-        debug_assert!(self.next_time().is_none_or(|next| next >= at), "an event before {at:?} is pending");
+        debug_assert!(
+            self.next_time().is_none_or(|next| next >= at),
+            "cannot advance to {at:?} while an earlier event is pending"
+        );
         let mut due = Vec::new();
         while self.next_time() == Some(at) {
             due.extend(self.pop());

@@ -21,7 +21,7 @@ impl Timer {
     }
 
     /// Starts anew and cancels what was pending.
-    #[must_use = "the event must carry its generation"]
+    #[must_use = "store the returned generation in the scheduled timer event"]
     pub fn arm(&mut self) -> Generation {
         self.cancel();
         self.generation

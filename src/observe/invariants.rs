@@ -13,7 +13,7 @@ use crate::world::store::{Endpoint, NodeReady, Phase, Revision, Store};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Broken {
     /// Time ran backwards.
-    #[error("time ran from {from} back to {to}")]
+    #[error("simulated time moved backwards from {from} to {to}")]
     Time {
         /// The later moment, heard first.
         from: Time,
@@ -31,7 +31,7 @@ pub enum Broken {
         second: NodeId,
     },
     /// A pod came back after its object was gone.
-    #[error("pod {pod:?} lived on after its object was gone: {what}")]
+    #[error("pod {pod:?} was reported as {what} after its Pod object had been removed")]
     Revenant {
         /// The pod.
         pod: PodId,
@@ -39,7 +39,7 @@ pub enum Broken {
         what: &'static str,
     },
     /// Something happened to a pod before what must have brought it about.
-    #[error("no effect without a cause: pod {pod:?} was {effect} before it {cause}")]
+    #[error("events out of order: pod {pod:?} was {effect} before it {cause}")]
     Cause {
         /// The pod.
         pod: PodId,
@@ -49,7 +49,7 @@ pub enum Broken {
         cause: &'static str,
     },
     /// A process was killed before its shortest grace was over.
-    #[error("grace: pod {pod:?} was killed {after} after its SIGTERM")]
+    #[error("pod {pod:?} was killed {after} after SIGTERM, before the minimum termination grace period had passed")]
     Grace {
         /// The pod.
         pod: PodId,
@@ -57,7 +57,7 @@ pub enum Broken {
         after: Span,
     },
     /// An eviction of a healthy pod was granted past its budget, or not counted there.
-    #[error("eviction: pod {pod:?} was evicted {how}")]
+    #[error("invalid eviction: pod {pod:?} was evicted {how}")]
     Eviction {
         /// The pod.
         pod: PodId,
@@ -65,13 +65,13 @@ pub enum Broken {
         how: &'static str,
     },
     /// A machine's Node object was Ready as soon as it was there.
-    #[error("node {node:?} was Ready before it joined")]
+    #[error("node {node:?} was already Ready when it registered")]
     Joined {
         /// The machine.
         node: NodeId,
     },
     /// Requests went missing or came twice.
-    #[error("client group {group}: sent {sent}, accounted for {accounted}")]
+    #[error("client group {group} sent {sent} requests, but {accounted} are accounted for")]
     Conservation {
         /// The group's name.
         group: String,
@@ -81,7 +81,7 @@ pub enum Broken {
         accounted: u64,
     },
     /// The books and what observers were told differ.
-    #[error("client group {group}: {lost} requests were lost, and observers were told of {told}")]
+    #[error("client group {group} lost {lost} requests, but the trace events report {told}")]
     Told {
         /// The group's name.
         group: String,
@@ -91,10 +91,10 @@ pub enum Broken {
         told: u64,
     },
     /// etcd broke a law of Raft.
-    #[error("etcd: {0}")]
+    #[error("etcd violated a Raft safety property: {0}")]
     Raft(String),
     /// Too many events at one moment: two parts of the model set each other off.
-    #[error("more than {events} events at {at}")]
+    #[error("more than {events} events occurred at {at} without simulated time advancing")]
     ZeroTimeLoop {
         /// The moment.
         at: Time,
@@ -182,11 +182,11 @@ impl Invariants {
             }
             Fact::PodReady { pod, ready } => self.ready(pod, ready, store)?,
             Fact::EndpointSet { pod, endpoint: Endpoint::Ready } => {
-                self.needs(pod, Past::READY, "made an endpoint", "was ready")?;
+                self.needs(pod, Past::READY, "added to the endpoints", "was ready")?;
             }
             Fact::PodDeleting { pod } => self.lives(pod, "deleted")?,
             Fact::PodGone { pod } => {
-                self.lives(pod, "gone")?;
+                self.lives(pod, "removed")?;
                 self.past(pod).add(Past::GONE);
                 self.forget(pod);
             }
@@ -241,7 +241,7 @@ impl Invariants {
         if ready {
             self.needs(pod, Past::STARTED, "ready", "was started")?;
             if self.probed.get(store.pods().app(pod).index()).copied().unwrap_or(false) {
-                self.needs(pod, Past::LISTENED, "ready", "listened")?;
+                self.needs(pod, Past::LISTENED, "ready", "was listening")?;
             }
             self.past(pod).add(Past::READY);
         }
@@ -292,12 +292,14 @@ fn evicted(pod: PodId, store: &Store) -> Result<(), Broken> {
         [budget] => {
             let allowed = |at| store.budgets().at(*budget, at).map_or(0, |status| status.allowed);
             match (allowed(before), allowed(at)) {
-                (0, _) => broken("though its budget allowed no disruption"),
-                (was, is) if is + 1 != was => broken("without taking one of the disruptions allowed"),
+                (0, _) => broken("although its PodDisruptionBudget allowed no disruptions"),
+                (was, is) if is + 1 != was => {
+                    broken("without decrementing disruptionsAllowed in its PodDisruptionBudget")
+                }
                 _ => Ok(()),
             }
         }
-        [_, ..] => broken("though it has several budgets"),
+        [_, ..] => broken("although more than one PodDisruptionBudget selects it"),
     }
 }
 

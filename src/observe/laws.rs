@@ -136,10 +136,10 @@ pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
             ETCD_QUORUM,
-            "etcd loses its majority of voters no more often than `quorum_breaks`.",
-            "A voter counts while its process runs and the others can reach it. Without a majority no write is \
-             committed: nothing is scheduled, no endpoint changes, no lease is renewed. A single voter that stops is \
-             a break, too.",
+            "etcd loses quorum at most `quorum_breaks` times.",
+            "A voting member counts as up while its process is running and the other members can reach it. Without \
+             quorum, etcd commits no writes: pods are not scheduled, endpoints are not updated and leases are not \
+             renewed. Stopping the only member of a single-member cluster also counts as a loss of quorum.",
             &["etcd documentation, FAQ: \"What is failure tolerance?\""],
         ),
         judge: quorum,
@@ -148,10 +148,12 @@ pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
             NO_EXPOSURE,
-            "Requests can be lost, whatever their rate, for no longer than `max_exposed`.",
-            "Exposure is the time during which some request of a client group could have been lost had it been sent \
-             then. It does not depend on how many requests happen to be sent, so a quiet service proves nothing by luck.",
-            &["rollproof: exposure, not luck"],
+            "The total time at risk of dropping requests does not exceed `max_exposed`.",
+            "Time at risk (exposure) is the time during which a request from some client group could have been lost, \
+             had one been sent. It does not depend on the request rate, so a low-traffic service cannot pass just \
+             because no request arrived at the wrong time.",
+            &["rollproof: time at risk is checked so that the verdict does not depend on when requests happen to \
+                 arrive"],
         ),
         judge: exposure,
         shows: |fact| matches!(fact, Fact::ExposureBegan { .. } | Fact::Exposed { .. }),
@@ -159,9 +161,9 @@ pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
             NO_LOSS,
-            "No more requests are lost than `max_lost`.",
-            "Counts the requests that this seed's clients sent and lost.",
-            &["rollproof: zero downtime"],
+            "At most `max_lost` requests are lost.",
+            "Counts the client requests that were actually lost in the run with this seed.",
+            &["rollproof: zero downtime means that no request is lost"],
         ),
         judge: loss,
         shows: |fact| matches!(fact, Fact::RequestsLost { .. }),
@@ -169,9 +171,9 @@ pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
             "version-skew",
-            "Every connection keeps the version skew policy.",
-            "Judged when a connection is made: a kubelet against the API server it reaches, a controller manager or \
-             scheduler against its own, API servers against each other.",
+            "Every connection between components complies with the Kubernetes version skew policy.",
+            "Checked whenever a connection is opened: between a kubelet and the API server it reaches, between a \
+             controller manager or scheduler and its API server, and between API servers.",
             &["Kubernetes documentation, \"Version Skew Policy\""],
         ),
         judge: skew,
@@ -180,12 +182,13 @@ pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
             API_PATH,
-            "The API is never out of everybody's reach for longer than `max_api_gap`, nor of some requests' for longer than \
-             `max_api_degraded` in all.",
-            "It is gone while no new request through the load balancer can succeed: no server in use answers, or none has an \
-             etcd with a leader; degraded, while a server in use does not answer and another does. Users' requests go on \
-             meanwhile; endpoints, scheduling and leases do not. Without bounds, the default, any time will do.",
-            &["rollproof: how long a control plane may be gone is the operator's choice"],
+            "No Kubernetes API outage lasts longer than `max_api_gap`, and the API is degraded for at most \
+             `max_api_degraded` in total.",
+            "The API is unavailable while no new request through its load balancer can succeed: no API server in \
+             rotation responds, or none has an etcd with a leader. It is degraded while some API servers in rotation \
+             respond and others do not. Workload traffic continues meanwhile, but endpoint updates, scheduling and \
+             lease renewals do not. By default there is no limit on either time.",
+            &["rollproof: the acceptable control-plane downtime is for the cluster operator to choose"],
         ),
         judge: api_path,
         shows: |fact| matches!(fact, Fact::ApiServes { answering, in_rotation } if *answering == 0 || answering < in_rotation),
@@ -193,9 +196,9 @@ pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
             "budget",
-            "No deletion leaves an app with fewer healthy pods than its budgets demand.",
-            "Judged on the true state, not on the budget's status, which may lag: an eviction that the API admits on \
-             a stale status breaks this law.",
+            "No pod deletion leaves a workload with fewer healthy pods than its PodDisruptionBudgets require.",
+            "Checked against the actual pod state, not the PodDisruptionBudget's status, which can lag. An eviction \
+             that the API server admits because of a stale status violates this invariant.",
             &["Kubernetes documentation, \"Specifying a Disruption Budget for your Application\""],
         ),
         judge: budgets,
@@ -204,9 +207,9 @@ pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
             "identity",
-            "No identity of a StatefulSet runs twice at a time.",
-            "Judged on the processes, not on the objects: whoever removes the object of a pod on a node that cannot be \
-             heard of lets a second one start while the first runs on.",
+            "Two pods with the same StatefulSet identity never run at the same time.",
+            "Checked against running processes, not Pod objects. Force-deleting a pod on an unreachable node lets \
+             its replacement start while the original is still running.",
             &["Kubernetes documentation, \"Force Delete StatefulSet Pods\""],
         ),
         judge: identity,
@@ -215,9 +218,9 @@ pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
             "rollout-progress",
-            "No rollout is without progress for its `progressDeadlineSeconds`.",
-            "The Deployment's condition Progressing says so, and nothing else happens: nobody rolls back, and the old \
-             pods serve on.",
+            "No Deployment rollout exceeds its `progressDeadlineSeconds` without making progress.",
+            "When the deadline passes, Kubernetes only reports it in the Deployment's Progressing condition. It does \
+             not roll back, and the old pods keep serving.",
             &["kubernetes pkg/controller/deployment/progress.go"],
         ),
         judge: progress,
@@ -226,9 +229,10 @@ pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
             COMPLETION,
-            "The upgrade ends as `completion` says.",
-            "By default a plan that fails or stalls misses its objective; `may-stop-safely` forgives it.",
-            &["rollproof: stalled is a result"],
+            "The upgrade completes, unless `completion` allows it to stop early.",
+            "By default, an upgrade that fails or stalls violates this invariant. Set `completion = \
+             \"may-stop-safely\"` to accept that.",
+            &["rollproof: a stalled upgrade is reported as a result, not as a simulator error"],
         ),
         judge: completion,
         shows: |_| false,
@@ -236,10 +240,10 @@ pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
             AVAILABILITY,
-            "Every app that was available before the upgrade is available after it.",
-            "Asked when the plan has ended, of apps without users, too; an app whose pods are still on their way is waited \
-             for. A Deployment is available while no more of its pods are missing than a rollout may take away; of a \
-             StatefulSet or a DaemonSet one healthy pod is asked for.",
+            "Every workload that was available before the upgrade is available after it.",
+            "Checked after the upgrade ends, including for workloads that receive no traffic. The simulation waits \
+             for pods that are still starting. A Deployment is available if no more than its maxUnavailable pods are \
+             missing. A StatefulSet or DaemonSet needs at least one healthy pod.",
             &["kubernetes pkg/controller/deployment/sync.go, calculateStatus: MinimumReplicasAvailable"],
         ),
         judge: available,
@@ -271,7 +275,7 @@ fn quorum(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
         .filter(|_| evidence.etcd_visible && objective.quorum_breaks.is_some_and(|most| breaks > most))?;
     let up = quorum.up_min;
     let message = format!(
-        "etcd lost its quorum {} for {:.1} s in all: only {up} voter{} left up, so no write could be committed",
+        "etcd lost quorum {} for {:.1} s in total: only {up} voting member{} up, so no writes could be committed",
         times(breaks),
         lost.as_secs_f64(),
         if up == 1 { " was" } else { "s were" },
@@ -283,10 +287,10 @@ fn exposure(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     objective.max_exposed.filter(|most| evidence.exposed > *most)?;
     let first = evidence.figures.first_exposed.unwrap_or(START);
     let message = match evidence.exposed < Span::millis(1) {
-        true => format!("requests could be lost for less than 1 ms ({} lost in this run)", evidence.lost),
+        true => format!("at risk of dropping requests for less than 1 ms ({} lost in this run)", evidence.lost),
         false => {
             let exposed = evidence.exposed.as_secs_f64();
-            format!("requests could be lost for {exposed:.3} s ({} lost in this run)", evidence.lost)
+            format!("at risk of dropping requests for {exposed:.3} s ({} lost in this run)", evidence.lost)
         }
     };
     Some(Breach { first, message })
@@ -306,7 +310,8 @@ fn api_gap(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
     let most = objective.max_api_gap?;
     let lasted = |(first, end): &(First, Option<Time>)| end.unwrap_or(evidence.end).since(first.at);
     let gap = evidence.figures.api_gaps.iter().find(|gap| lasted(gap) > most)?;
-    let message = format!("no API request could succeed for {:.1} s, and {most} is allowed", lasted(gap).as_secs_f64());
+    let message =
+        format!("the Kubernetes API was unavailable for {:.1} s; max_api_gap allows {most}", lasted(gap).as_secs_f64());
     Some(Breach { first: gap.0, message })
 }
 
@@ -314,18 +319,31 @@ fn api_degraded(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach
     let (degraded, _, _) = evidence.figures.api_degraded.figures(evidence.end);
     let most = objective.max_api_degraded.filter(|most| degraded > *most)?;
     let first = evidence.figures.first_degraded.unwrap_or(START);
-    let message = format!("some API requests could fail for {:.1} s, and {most} is allowed", degraded.as_secs_f64());
+    let message = format!(
+        "some Kubernetes API requests could fail for {:.1} s in total; max_api_degraded allows {most}",
+        degraded.as_secs_f64()
+    );
     Some(Breach { first, message })
 }
 
 fn skew(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     let (count, first) = evidence.figures.skew;
-    Some(Breach { first: first?, message: format!("{count} connections broke the version skew policy") })
+    let plural = if count == 1 { "" } else { "s" };
+    Some(Breach {
+        first: first?,
+        message: format!("the version skew policy was violated by {count} component connection{plural}"),
+    })
 }
 
 fn budgets(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     let (count, first) = evidence.figures.budget;
-    Some(Breach { first: first?, message: format!("an app stood below its budget after a deletion, {}", times(count)) })
+    Some(Breach {
+        first: first?,
+        message: format!(
+            "a pod deletion left a workload with fewer healthy pods than its PodDisruptionBudget requires ({})",
+            times(count)
+        ),
+    })
 }
 
 fn identity(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
@@ -334,7 +352,10 @@ fn identity(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     let (name, times) = (&evidence.spec.apps[app].name, times(identities.times));
     Some(Breach {
         first,
-        message: format!("{name}-{ordinal} was started while it still ran elsewhere, {times} in all"),
+        message: format!(
+            "StatefulSet pod {name}-{ordinal} started while its previous instance was still running (duplicate pods \
+             occurred {times})"
+        ),
     })
 }
 
@@ -349,10 +370,13 @@ fn available(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
     let (asked, healthy) = (&evidence.spec.apps[app], evidence.figures.apps[app].healthy);
     let others = match down.len() - 1 {
         0 => String::new(),
-        1 => ", and one app more is down".to_owned(),
-        n => format!(", and {n} apps more are down"),
+        1 => "; 1 other workload is also unavailable".to_owned(),
+        n => format!("; {n} other workloads are also unavailable"),
     };
-    let message = format!("{} has {healthy} of {} pods ready after the upgrade{others}", asked.name, asked.replicas);
+    let message = format!(
+        "workload {} has only {healthy} of {} pods ready after the upgrade{others}",
+        asked.name, asked.replicas
+    );
     Some(Breach { first, message })
 }
 

@@ -169,12 +169,15 @@ impl Watched {
     /// What a run that ends at `end` has shown, by the names of the laws, where they are not kept.
     pub fn shown(&self, end: Time) -> impl Iterator<Item = (&str, Shown)> {
         self.laws.iter().filter_map(move |(law, first)| {
-            let breach = |first, what: &str| Breach { first, message: format!("{} {what}", law.name) };
+            let breach =
+                |first, what: &str| Breach { first, message: format!("custom invariant `{}` {what}", law.name) };
             let at_end = First { at: end, event: u64::MAX };
             let shown = match (law.when, first) {
-                (When::Always, Some(first)) => Shown::Broken(breach(*first, "no longer")),
-                (When::Eventually, None) => Shown::Broken(breach(at_end, "at no moment of the run")),
-                (When::Sometimes, None) => Shown::NotExercised(breach(at_end, "at no moment of the run")),
+                (When::Always, Some(first)) => Shown::Broken(breach(*first, "was violated")),
+                (When::Eventually, None) => Shown::Broken(breach(at_end, "was never satisfied during the run")),
+                (When::Sometimes, None) => {
+                    Shown::NotExercised(breach(at_end, "was never satisfied, so the run did not exercise it"))
+                }
                 (When::Always, None) | (When::Eventually | When::Sometimes, Some(_)) => return None,
             };
             Some((law.name(), shown))
@@ -208,9 +211,19 @@ mod tests {
             message: message.to_owned(),
         };
         let expected = vec![
-            ("young", Shown::Broken(breach(2, 2, "young no longer"))),
-            ("ancient", Shown::Broken(breach(5, u64::MAX, "ancient at no moment of the run"))),
-            ("older", Shown::NotExercised(breach(5, u64::MAX, "older at no moment of the run"))),
+            ("young", Shown::Broken(breach(2, 2, "custom invariant `young` was violated"))),
+            (
+                "ancient",
+                Shown::Broken(breach(5, u64::MAX, "custom invariant `ancient` was never satisfied during the run")),
+            ),
+            (
+                "older",
+                Shown::NotExercised(breach(
+                    5,
+                    u64::MAX,
+                    "custom invariant `older` was never satisfied, so the run did not exercise it",
+                )),
+            ),
         ];
         assert_eq!(watched.shown(Time::ZERO + Span::secs(5)).collect::<Vec<_>>(), expected);
     }

@@ -140,7 +140,7 @@ impl Drivers {
     pub(super) fn blocker(&self, world: &World) -> String {
         let Some(driver) = self.drivers.first() else { return String::new() };
         if driver.dead {
-            return "the tool that runs the plan is dead".to_owned();
+            return "the upgrade tool crashed and has not been restarted".to_owned();
         }
         let mut given = BTreeSet::new();
         let webhooks = world.api().refusing().map(|refusing| webhook(refusing, world));
@@ -191,7 +191,7 @@ impl Drivers {
                 driver.dead = true;
                 driver.wait = Wait::default();
                 driver.blocked.clear();
-                driver.remarks.push((world.now(), "the tool dies".to_owned()));
+                driver.remarks.push((world.now(), "the upgrade tool crashed".to_owned()));
                 self.arm(0, world);
             }
             Some(Disturbance::StartPlan) if driver.dead => {
@@ -200,7 +200,7 @@ impl Drivers {
                     driver.actor = fresh.boxed_clone();
                 }
                 driver.orders_before = driver.orders;
-                driver.remarks.push((world.now(), "the tool is started again".to_owned()));
+                driver.remarks.push((world.now(), "the upgrade tool was restarted".to_owned()));
                 self.act(0, &[], world);
             }
             Some(_) | None => {}
@@ -305,10 +305,10 @@ fn webhook(refusing: &Refusing, world: &World) -> String {
     let (operation, resource) = refusing.write;
     let app = &world.spec().apps[spec.app].name;
     let why = match refusing.loss {
-        Loss::NoEndpoint => format!("no pod of {app} is ready"),
-        loss => format!("its backend {app} does not answer ({})", loss.name()),
+        Loss::NoEndpoint => format!("its backend {app} has no ready pods"),
+        loss => format!("its backend {app} is not responding ({})", loss.name()),
     };
-    format!("webhook {} (failurePolicy Fail) refuses {operation} {resource}: {why}", spec.name)
+    format!("admission webhook {} (failurePolicy: Fail) rejects {operation} {resource}: {why}", spec.name)
 }
 
 /// Groups of which a blocker says that they get no machine.
@@ -321,8 +321,8 @@ pub(super) fn with_causes(why: String, world: &World) -> String {
     let first_of_its_group = |at: &usize| !refused[..*at].iter().any(|other| other.pool == refused[*at].pool);
     let news = |at: &usize| !why.contains(refused[*at].why.name());
     let told = |at: usize| {
-        let group = refused[at].pool.map_or("masters", |pool| &world.spec().pools[pool].name);
-        format!("; {group} gets no machine in zone {}: {}", refused[at].zone.0 + 1, refused[at].why.name())
+        let group = refused[at].pool.map_or("the control plane", |pool| &world.spec().pools[pool].name);
+        format!("; cannot launch a node for {group} in zone {}: {}", refused[at].zone.0 + 1, refused[at].why.name())
     };
     let more: String = (0..refused.len()).filter(first_of_its_group).filter(news).map(told).take(NAMED_MAX).collect();
     let waiting = first_pending(world.spec().apps.ids(), world).filter(|pending| !why.contains(pending));
@@ -342,7 +342,7 @@ fn first_pending(apps: impl Iterator<Item = AppId>, world: &World) -> Option<Str
 fn pending(app: AppId, world: &World) -> String {
     let budgets = world.store().budgets_of(app).iter();
     let apps = budgets.flat_map(|budget| world.spec().budgets[budget.index()].apps.iter().copied());
-    first_pending(apps, world).map_or(String::new(), |waiting| format!(", since {waiting}"))
+    first_pending(apps, world).map_or(String::new(), |waiting| format!(", because {waiting}"))
 }
 
 /// A reason to wait, in words.
@@ -355,13 +355,15 @@ fn reason(why: &NotYet, world: &World) -> String {
             let names = budgets.map(|budget| world.spec().budgets[budget.index()].name.clone());
             let names: Vec<String> = names.collect();
             let pending = pending(object.app, world);
-            format!("budget {} allows no eviction of pod {pod}{pending}", names.join(", "))
+            format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", names.join(", "))
         }
-        NotYet::SeveralBudgets { pod } => format!("more than one budget selects pod {}", label(*pod).0),
+        NotYet::SeveralBudgets { pod } => {
+            format!("pod {} cannot be evicted because more than one PodDisruptionBudget selects it", label(*pod).0)
+        }
         NotYet::Terminating { pod } => format!("pod {} is still terminating", label(*pod).0),
-        NotYet::Gate(what) => format!("validation: {what}"),
-        NotYet::ApiSilent => "the API does not answer".to_owned(),
-        NotYet::Pause => "a fixed wait".to_owned(),
+        NotYet::Gate(what) => format!("health check has not passed: {what}"),
+        NotYet::ApiSilent => "the API server is not responding".to_owned(),
+        NotYet::Pause => "the upgrade tool is in a timed wait".to_owned(),
         NotYet::Several(part) => part.blocked().iter().map(|why| reason(why, world)).collect::<Vec<_>>().join("; "),
     }
 }

@@ -91,7 +91,7 @@ impl Faults {
         let told = |((spec, label), _): ((&FaultSpec, String), &bool)| match spec.trigger.keys(world.spec()).as_slice()
         {
             [("every", _), ..] | [] => None,
-            [(_, moment), ..] => Some(format!("{label}, due at {moment}")),
+            [(_, moment), ..] => Some(format!("{label}, scheduled for {moment}")),
         };
         missed.filter_map(told).collect()
     }

@@ -160,11 +160,16 @@ fn broken(
 fn reached(scenario: &Scenario, run: &Simulation, ending: &Ending, limit: Limit) -> Option<Reason> {
     let message = match limit {
         Limit::None => return None,
-        Limit::Horizon => format!("the horizon of {} came before the end of the plan", scenario.spec.horizon),
-        Limit::Events => format!("the limit of {} events was reached", scenario.limits.events),
+        Limit::Horizon => format!(
+            "the simulated time limit of {} (limits.horizon) was reached before the upgrade finished",
+            scenario.spec.horizon
+        ),
+        Limit::Events => {
+            format!("the limit of {} simulation events (limits.events) was reached", scenario.limits.events)
+        }
     };
     let waits = match ending {
-        Ending::Horizon(why) if !why.is_empty() => format!("; it waited for: {why}"),
+        Ending::Horizon(why) if !why.is_empty() => format!("; last blocker: {why}"),
         Ending::Horizon(_) | Ending::Completed | Ending::Failed(_) | Ending::Stalled(_) => String::new(),
     };
     let (law, at_s, message) = (LIMIT.to_owned(), run.world.now().secs_f64(), format!("{message}{waits}"));
@@ -186,7 +191,8 @@ fn losses(run: &Simulation, requests: &Requests, trace: Option<&Trace>) -> Vec<R
         Some(Reason {
             law: laws::NO_LOSS.to_owned(),
             at_s: first.at.secs_f64(),
-            message: format!("{count} {lost} lost: {}", kind.name()),
+            // `prove::explain` finds the cause by its name at the end of the message.
+            message: format!("{count} {lost} lost ({}); cause: {}", kind.meaning(), kind.name()),
             cause: trace.map(|trace| tell::chain(trace, shows)).unwrap_or_default(),
         })
     };

@@ -1,104 +1,107 @@
-//! What a run found. The JSON of `rollproof run` is this, field by field; names are stable, more may be added.
+//! The result of one run. `rollproof run` prints it as JSON, field by field. Field names are stable; new fields may be
+//! added.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-/// What a run found.
+/// The result of one simulated upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Outcome {
-    /// Version of this format.
+    /// Version of this JSON format.
     pub schema: u32,
-    /// Which scenario.
+    /// The scenario that was simulated.
     pub scenario: ScenarioId,
-    /// Version of the model: equal versions give equal digests.
+    /// Version of the simulation model. The same model version, scenario and seed always give the same digest.
     pub model_version: String,
-    /// The seed.
+    /// Random seed of the run.
     pub seed: u64,
-    /// The strategy's name.
+    /// Name of the upgrade strategy.
     pub strategy: String,
-    /// What the strategy's cloud decides where the scenario does not say. Empty where there is no such cloud.
+    /// Cloud provider defaults that were assumed because the scenario does not set them. Empty if the strategy has no
+    /// cloud provider.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub presets: Vec<String>,
-    /// Faults of the scenario that never struck, each with its moment: it did not come, or nobody was there to hit. What
-    /// comes by a rate is left out: it may well not come.
+    /// Faults in the scenario that were never injected, each with its trigger. Either the trigger never occurred or the
+    /// target did not exist then. Rate-based faults (`every`) are not listed, because they need not fire in every run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub never_struck: Vec<String>,
-    /// The answer.
+    /// Whether the upgrade met its objective.
     pub verdict: Verdict,
-    /// Why the plan does not hold, or why it is undecided; empty when it holds.
+    /// The violated invariants, or the reasons why the verdict is undecided. Empty if the verdict is `holds`.
     pub reasons: Vec<Reason>,
-    /// What to do about it, one line each: changes that were tried on this run's seed. Empty where nothing was tried.
+    /// Suggested fixes, one per line, each tested with this run's seed. Empty if no fixes were tested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
-    /// How the upgrade went.
+    /// Result, duration and phases of the upgrade.
     pub upgrade: Upgrade,
-    /// Users' requests.
+    /// Statistics for client requests to workloads.
     pub requests: Requests,
-    /// etcd; `None` where a managed control plane hides it.
+    /// etcd quorum and leadership statistics. Null if a managed control plane hides etcd.
     pub etcd: Option<EtcdFigures>,
-    /// Restores of etcd from a snapshot, in order.
+    /// Restores of etcd from a snapshot, in time order.
     pub restores: Vec<RestoreFigures>,
-    /// The API, as its clients see it.
+    /// Availability of the Kubernetes API as seen by its clients.
     pub api: ApiFigures,
-    /// Measuring clients' requests, by probe and by whom they were sent to: `master-1`, or `load-balancer`.
+    /// Results of synthetic probes (`[[probe]]`), by probe name and then by target, such as `master-1` or
+    /// `load-balancer`.
     pub probes: BTreeMap<String, BTreeMap<String, ProbeFigures>>,
-    /// Pods.
+    /// Pod replacement and readiness statistics.
     pub pods: PodFigures,
-    /// Cost.
+    /// Extra capacity that the upgrade used.
     pub cost: Cost,
-    /// Connections that broke the version skew policy.
+    /// Number of connections between components that violated the version skew policy.
     pub skew_violations: u64,
-    /// Moments at which an app stood below a budget without any fault.
+    /// Number of pod deletions that left a workload with fewer healthy pods than its PodDisruptionBudget requires.
     pub pdb_violations: u64,
-    /// Events of the run.
+    /// Number of simulation events processed.
     pub events: u64,
-    /// Simulated length, seconds.
+    /// Simulated duration of the run, in seconds.
     pub sim_seconds: f64,
-    /// Hash of the fact stream, 32 hexadecimal digits.
+    /// Hash of all trace events of the run, as 32 hexadecimal digits.
     pub digest: String,
 }
 
-/// A scenario's name and the hash of its parsed form.
+/// Identifies a scenario by name and content hash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct ScenarioId {
-    /// Its name.
+    /// Name of the scenario.
     pub name: String,
-    /// Hash of its parsed form, overrides included.
+    /// Hash of the parsed scenario, including overrides.
     pub hash: String,
 }
 
-/// The answer of a run.
+/// Whether a run met its objective.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// The plan met its objective.
+    /// The upgrade met its objective.
     Holds,
-    /// A law broke, or the objective was missed.
+    /// The upgrade violated an invariant or missed its objective.
     Refuted,
-    /// A limit was reached before an answer.
+    /// A simulation limit was reached before a verdict.
     Undecided,
 }
 
-/// A broken law, or a limit.
+/// A violated invariant, or a simulation limit that was reached.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct Reason {
-    /// The law's name, such as `no-exposure` or `etcd-quorum`.
+    /// Name of the invariant, such as `no-exposure` or `etcd-quorum`, or `limit` for a simulation limit.
     pub law: String,
-    /// When, seconds.
+    /// Time of the first violation, in seconds since the start of the run.
     pub at_s: f64,
-    /// In a sentence.
+    /// Human-readable description. The wording may change between releases.
     pub message: String,
-    /// The causal chain, root first, one line each: `12.310 s evict web-7 (drain of workers-2)`.
+    /// The events that led to the violation, root cause first, one per line: `12.310 s pod web-7 was evicted`.
     pub cause: Vec<String>,
 }
 
-/// The name under which a limit stands among the reasons.
+/// The value of [`Reason::law`] when a simulation limit was reached.
 pub const LIMIT: &str = "limit";
 
 /// How the upgrade ended.
@@ -106,30 +109,30 @@ pub const LIMIT: &str = "limit";
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum UpgradeResult {
-    /// All units are at their target.
+    /// All nodes in the upgrade plan reached the target version.
     Completed,
-    /// The tool gave up.
+    /// The upgrade tool exited with an error.
     Failed,
-    /// Nothing new can happen.
+    /// The upgrade is blocked and cannot make further progress.
     Stalled,
-    /// The horizon came first.
+    /// A simulation limit was reached before the upgrade finished.
     Horizon,
 }
 
-/// How the upgrade went.
+/// Result, duration and phases of the upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Upgrade {
-    /// How it ended.
+    /// How the upgrade ended.
     pub result: UpgradeResult,
-    /// From the operator's start to the end, seconds.
+    /// Duration of the upgrade, in seconds from the start of the upgrade tool.
     pub seconds: f64,
-    /// What it waited for when it failed or stalled.
+    /// The error or blocking condition that kept the upgrade from completing. Null if it completed.
     pub blocker: Option<String>,
-    /// Every unit's phases in order of their start.
+    /// The phases of every node and node group, in order of start time.
     pub steps: Vec<Step>,
-    /// What the tool would have printed beside: retries, errors it went on after.
+    /// Messages that the upgrade tool would have printed, such as retries and non-fatal errors.
     pub remarks: Vec<Remark>,
     #[serde(skip)]
     pub(crate) blocked_by_pdb: bool,
@@ -142,197 +145,201 @@ impl Upgrade {
     }
 }
 
-/// A line of the tool's own output.
+/// One line of output from the upgrade tool.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct Remark {
-    /// When, seconds.
+    /// Time of the message, in seconds since the start of the run.
     pub at_s: f64,
-    /// What it says.
+    /// Text of the message.
     pub text: String,
 }
 
-/// One phase of one unit.
+/// One upgrade phase of a node, a node group or the whole cluster.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct Step {
-    /// The unit's label, such as `master-1`.
+    /// Name of the node or node group, such as `master-1`, or `cluster` for the whole cluster.
     pub unit: String,
-    /// `premarked`, `cordoned`, `draining`, ... (see `StepPhase`).
+    /// Name of the phase: `premarked` (preparing), `surge-wait` (waiting for surge nodes), `cordoned`, `draining`,
+    /// `detaching` (leaving load balancers), `transition` (being replaced or upgraded in place), `booting`, `joining`,
+    /// `gate` (health check) or `soak` (timed wait).
     pub phase: String,
-    /// Start, seconds.
+    /// Start of the phase, in seconds since the start of the run.
     pub start_s: f64,
-    /// End, seconds; `None`: still in it when the run ended.
+    /// End of the phase, in seconds since the start of the run. Null if the run ended during this phase.
     pub end_s: Option<f64>,
 }
 
-/// Counts of users' requests. `sent = ok + lost + abandoned + in_flight`.
+/// Statistics for client requests to workloads. `sent = ok + lost + abandoned + in_flight`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Requests {
-    /// Requests sent.
+    /// Number of requests sent.
     pub sent: u64,
-    /// Answered well and in time.
+    /// Number of requests that succeeded before their timeout.
     pub ok: u64,
-    /// Lost.
+    /// Number of requests that failed or timed out.
     pub lost: u64,
-    /// Given up by their clients for reasons of their own.
+    /// Number of requests that clients cancelled for reasons unrelated to the cluster.
     pub abandoned: u64,
-    /// Under way when the run ended.
+    /// Number of requests still in flight when the run ended.
     pub in_flight: u64,
-    /// Tries, retries included.
+    /// Number of attempts, including retries.
     pub attempts: u64,
-    /// Expected number of lost requests given the cluster's history.
+    /// Expected number of lost requests, averaged over request arrival times for this run's cluster events.
     pub expected_lost: f64,
-    /// Time during which some group's request could have been lost, whatever its rate; seconds.
+    /// Time at risk, in seconds: how long a request from any client group could have been lost, regardless of the
+    /// request rate.
     pub exposed_s: f64,
-    /// Longest time in which every request of some group failed; seconds.
+    /// Longest period in which all requests from one client group failed, in seconds.
     pub longest_outage_s: f64,
-    /// When it was first seen that a request is lost, seconds since the run's start; `null`: none is.
+    /// Time at which the first lost request was recorded, in seconds since the start of the run. Null if none was lost.
     pub first_lost_s: Option<f64>,
-    /// Lost requests by mechanism.
+    /// Number of lost requests by cause, such as `refused` or `no-endpoint`.
     pub by_cause: BTreeMap<String, u64>,
-    /// By app.
+    /// Request statistics by workload name.
     pub by_app: BTreeMap<String, Share>,
-    /// By client group, as `app/group`.
+    /// Request statistics by client group, keyed as `app/group`.
     pub by_client: BTreeMap<String, Share>,
-    /// Service times of answered requests; seconds.
+    /// Latency of successful requests, in seconds. Each value is the highest among the client groups.
     pub latency_s: Latency,
 }
 
-/// One part of the requests.
+/// Request statistics for one workload or client group.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct Share {
-    /// Requests sent.
+    /// Number of requests sent.
     pub sent: u64,
-    /// Answered.
+    /// Number of requests that succeeded before their timeout.
     pub ok: u64,
-    /// Lost.
+    /// Number of requests that failed or timed out.
     pub lost: u64,
-    /// Given up.
+    /// Number of requests that clients cancelled for reasons unrelated to the cluster.
     pub abandoned: u64,
-    /// Under way at the end.
+    /// Number of requests still in flight when the run ended.
     pub in_flight: u64,
-    /// Expected number of lost requests.
+    /// Expected number of lost requests, averaged over request arrival times.
     pub expected_lost: f64,
-    /// Exposure, seconds.
+    /// Time at risk of dropping requests, in seconds.
     pub exposed_s: f64,
-    /// Longest outage, seconds.
+    /// Longest period in which all requests from one client group failed, in seconds.
     pub longest_outage_s: f64,
-    /// Lost requests by mechanism.
+    /// Number of lost requests by cause, such as `refused` or `no-endpoint`.
     pub by_cause: BTreeMap<String, u64>,
 }
 
-/// Service times, seconds.
+/// Request latency, in seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct Latency {
-    /// Half are below.
+    /// Median latency.
     pub p50: f64,
-    /// Ninety-nine in a hundred are below.
+    /// 99th percentile latency.
     pub p99: f64,
-    /// None is above.
+    /// Maximum latency.
     pub max: f64,
 }
 
-/// etcd's figures.
+/// etcd quorum and leadership statistics.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct EtcdFigures {
-    /// Times the majority of voters was gone.
+    /// Number of times that etcd lost quorum.
     pub quorum_breaks: u64,
-    /// Time without a majority of voters, seconds.
+    /// Total time without quorum, in seconds.
     pub quorum_lost_s: f64,
-    /// Elections won.
+    /// Number of leader elections won.
     pub leader_changes: u64,
-    /// Time without a leader, seconds.
+    /// Total time without a leader, in seconds.
     pub no_leader_s: f64,
-    /// Smallest number of voters up beyond a majority; -1 and below: quorum broken.
+    /// Lowest etcd failure tolerance: voting members up beyond those needed for quorum. Negative if quorum was lost.
     pub min_margin: i64,
-    /// Smallest number of voters up.
+    /// Lowest number of voting members that were up.
     pub min_members: u64,
 }
 
-/// What a restore of etcd cost.
+/// The effects of restoring etcd from a snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct RestoreFigures {
-    /// When, seconds.
+    /// Time of the restore, in seconds since the start of the run.
     pub at_s: f64,
-    /// Age of the snapshot, seconds.
+    /// Age of the snapshot when it was restored, in seconds.
     pub snapshot_age_s: f64,
-    /// Writes since the snapshot, lost.
+    /// Number of writes made after the snapshot, which the restore discarded.
     pub lost_writes: u64,
-    /// Pods created since, which are gone.
+    /// Number of pods created after the snapshot, whose objects the restore removed.
     pub pods_gone: u64,
-    /// Pods deleted since, which are back.
+    /// Number of pods deleted after the snapshot, whose objects the restore brought back.
     pub pods_back: u64,
-    /// Nodes that joined since, which must register anew.
+    /// Number of nodes that joined after the snapshot and must register again.
     pub nodes_gone: u64,
 }
 
-/// The API's figures, for a new request through its load balancer.
+/// Availability of the Kubernetes API for new requests through its load balancer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct ApiFigures {
-    /// Time during which no request could succeed, seconds.
+    /// Total time during which no API request could succeed, in seconds.
     pub unavailable_s: f64,
-    /// Longest such time, seconds.
+    /// Longest continuous API outage, in seconds.
     pub longest_gap_s: f64,
-    /// Time during which some requests failed, others not; seconds.
+    /// Total time during which some API requests failed while others succeeded, in seconds.
     pub degraded_s: f64,
-    /// Failed requests of the cluster's own clients and the operator.
+    /// Number of failed API requests from cluster components and the upgrade tool.
     pub errors: u64,
 }
 
-/// One probe's requests to one target. `sent = ok + failed + in_flight`.
+/// Results of one synthetic probe against one target. `sent = ok + failed + in_flight`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct ProbeFigures {
-    /// Requests sent.
+    /// Number of requests sent.
     pub sent: u64,
-    /// Answered well and in time.
+    /// Number of requests that succeeded before their timeout.
     pub ok: u64,
-    /// Failed or without an answer in time.
+    /// Number of requests that failed or timed out.
     pub failed: u64,
-    /// Under way when the run ended.
+    /// Number of requests still in flight when the run ended.
     pub in_flight: u64,
-    /// Answered well after more than half a second.
+    /// Number of successful requests that took more than 500 ms.
     pub slow: u64,
-    /// The longest that a well answered request took, seconds.
+    /// Latency of the slowest successful request, in seconds.
     pub slowest_s: f64,
-    /// Longest time between two good answers and when it began, seconds; `None`: fewer than two.
+    /// Duration and start time of the longest gap between two successful responses, in seconds. Null if fewer than two
+    /// requests succeeded.
     pub longest_ok_gap_s: Option<[f64; 2]>,
-    /// When the first and the last failed request were sent, seconds; `None`: none failed.
+    /// Send times of the first and last failed requests, in seconds. Null if none failed.
     pub failed_sent_s: Option<[f64; 2]>,
-    /// The longest that a failed request took to fail, seconds.
+    /// Longest time that a request took to fail, in seconds.
     pub fail_after_s: f64,
 }
 
-/// Pods' figures.
+/// Pod replacement and readiness statistics.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct PodFigures {
-    /// Pods created to replace others.
+    /// Number of pods created to replace other pods.
     pub moves: u64,
-    /// The most often moved replica's moves (pods that one replica needed, less one).
+    /// Highest number of times that a single replica was replaced.
     pub max_moves_of_one: u64,
-    /// Fewest Ready pods, by app.
+    /// Lowest number of Ready pods during the run, by workload name.
     pub min_ready: BTreeMap<String, u64>,
 }
 
-/// Cost figures.
+/// Extra capacity that the upgrade used.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct Cost {
-    /// Machine hours beyond the cluster's own size.
+    /// Node-hours used above the cluster's normal size, for example by surge nodes.
     pub extra_node_hours: f64,
 }
 
-/// The JSON Schema of an [`Outcome`] (draft 2020-12), for who reads results.
+/// Returns the JSON Schema (draft 2020-12) of a serialized [`Outcome`].
 #[cfg(feature = "cli")]
 pub fn schema() -> serde_json::Value {
     schemars::schema_for!(Outcome).to_value()

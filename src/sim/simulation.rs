@@ -74,7 +74,7 @@ pub enum InternalError {
     #[error("the cluster never became healthy: {0}")]
     NeverHealthy(#[from] NeverHealthy),
     /// The simulator broke one of its own invariants: a bug of ours.
-    #[error("broken invariant: {broken} (seed {seed})")]
+    #[error("simulator self-check failed: {broken} (seed {seed})")]
     Broken {
         /// The rule.
         broken: Broken,
@@ -82,7 +82,7 @@ pub enum InternalError {
         seed: u64,
     },
     /// [`Watch::stop`] was set: nothing can be said about a run that did not come to its end.
-    #[error("stopped at {at}")]
+    #[error("the simulation was stopped at simulated time {at}")]
     Stopped {
         /// The simulated time it had come to.
         at: Time,

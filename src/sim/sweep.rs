@@ -121,7 +121,7 @@ impl Sweep {
 /// What a panic said.
 fn said(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-    text.unwrap_or("a panic without words").to_owned()
+    text.unwrap_or("the simulator panicked without a message").to_owned()
 }
 
 #[cfg(test)]

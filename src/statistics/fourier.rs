@@ -44,7 +44,7 @@ impl Mul for Complex {
 /// J. W. Cooley and J. W. Tukey, Mathematics of Computation 19, 1965, in place.
 pub(super) fn transform(values: &mut [Complex]) {
     let length = values.len();
-    debug_assert!(length.is_power_of_two(), "a length of {length}");
+    debug_assert!(length.is_power_of_two(), "the FFT length must be a power of two, but is {length}");
     if length < 2 {
         return;
     }

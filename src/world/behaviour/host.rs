@@ -20,17 +20,22 @@ const fn need(minor: u16, what: &'static str, help: &'static str) -> Need {
 pub static OF_HOSTS: [Need; 4] = [
     need(
         24,
-        "kubelets talk to Docker no more (dockershim), and do not start with its flags, such as --network-plugin",
-        "containerd, CRI-O or cri-dockerd, and kubelet flags without dockershim's",
+        "the kubelet no longer supports Docker Engine (dockershim) and fails to start with dockershim flags such as \
+         --network-plugin",
+        "switch nodes to containerd, CRI-O or cri-dockerd, and remove the dockershim flags from the kubelet",
     ),
-    need(27, "kubelets do not start with the flag --container-runtime", "a unit file and kubeadm-flags.env without it"),
+    need(
+        27,
+        "the kubelet fails to start if the --container-runtime flag is set",
+        "remove --container-runtime from the kubelet's systemd unit and from kubeadm-flags.env",
+    ),
     need(
         35,
-        "kubelets do not start on a machine with cgroup v1, nor with the flag --pod-infra-container-image",
-        "a system with cgroup v2 (`stat -fc %T /sys/fs/cgroup` says cgroup2fs), or failCgroupV1: false; and \
-         kubeadm-flags.env without the flag",
+        "the kubelet fails to start on nodes with cgroup v1, or if the --pod-infra-container-image flag is set",
+        "move nodes to cgroup v2 (`stat -fc %T /sys/fs/cgroup` prints cgroup2fs) or set failCgroupV1: false, and \
+         remove --pod-infra-container-image from kubeadm-flags.env",
     ),
-    need(36, "containerd 1.x is supported no more", "containerd 2.0 or later"),
+    need(36, "containerd 1.x is no longer supported", "upgrade nodes to containerd 2.0 or later"),
 ];
 
 #[cfg(test)]

@@ -124,7 +124,10 @@ impl World {
 
     fn delete_pod(&mut self, pod: PodId) {
         let done = self.commit(&Change::DeletePod { pod, grace: None });
-        debug_assert!(done.is_ok() || self.store.pods().now(pod).gone, "only a pod that is gone cannot be deleted");
+        debug_assert!(
+            done.is_ok() || self.store.pods().now(pod).gone,
+            "deleting a pod may fail only if the pod no longer exists"
+        );
     }
 
     fn power_off(&mut self, node: NodeId) {

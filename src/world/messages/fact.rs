@@ -58,6 +58,21 @@ impl Loss {
             Loss::Dns => "dns",
         }
     }
+
+    /// What happened to a request lost this way. At most 33 characters, to fit the table of losses.
+    pub(crate) const fn meaning(self) -> &'static str {
+        match self {
+            Loss::Refused => "pod was not listening on its port",
+            Loss::Reset => "connection closed mid-request",
+            Loss::BlackHole => "timed out, destination was gone",
+            Loss::NoEndpoint => "Service had no ready endpoints",
+            Loss::Overload => "remaining pods were overloaded",
+            Loss::StreamDropped => "long-lived stream was cut",
+            Loss::NoTarget => "no healthy load balancer target",
+            Loss::ServerError => "pod returned a 5xx error",
+            Loss::Dns => "DNS lookup failed",
+        }
+    }
 }
 
 /// Why a group got no machine.
@@ -75,9 +90,9 @@ impl Refusal {
     /// In words.
     pub const fn name(self) -> &'static str {
         match self {
-            Refusal::Quota => "the account's quota is spent",
-            Refusal::Zone => "its zone has no capacity",
-            Refusal::Failed => "the machine failed to start",
+            Refusal::Quota => "the cloud account's instance quota is exhausted",
+            Refusal::Zone => "the zone has insufficient capacity",
+            Refusal::Failed => "the instance failed to start",
         }
     }
 }

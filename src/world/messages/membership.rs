@@ -18,9 +18,9 @@ impl Membership {
     /// In words.
     pub const fn name(self) -> &'static str {
         match self {
-            Membership::Voter => "votes",
-            Membership::Learner => "is a learner",
-            Membership::Removed => "is removed",
+            Membership::Voter => "became a voting member",
+            Membership::Learner => "joined as a learner",
+            Membership::Removed => "was removed from the etcd cluster",
         }
     }
 }

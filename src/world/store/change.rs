@@ -279,10 +279,10 @@ impl ApiError {
             ApiError::TooManyRequests => "429, too many requests",
             ApiError::Conflict => "409, conflict",
             ApiError::NotFound => "404, not found",
-            ApiError::SeveralBudgets => "500, more than one budget",
+            ApiError::SeveralBudgets => "500, pod has more than one PodDisruptionBudget",
             ApiError::Forbidden => "403, forbidden",
             ApiError::Webhook => "500, failed calling webhook",
-            ApiError::Members => "etcd refuses the change of its members",
+            ApiError::Members => "etcd rejected the membership change",
         }
     }
 }
