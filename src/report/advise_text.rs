@@ -1,6 +1,6 @@
 //! Advice for a person at a terminal: whether the plan can hold, what to change, what each change does and costs.
 
-use super::figures::{about, count, counted, length};
+use super::figures::{about, count, counted, length, listed};
 use super::page::{COLUMNS, Page, Tone, window};
 use super::text::Style;
 use super::{command, safe};
@@ -21,22 +21,22 @@ pub fn render(advice: &Advice, style: &Style) -> String {
 pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     let mut page = Page::within(window(columns), style.color);
     let (tone, head) = match (advice.holds(), advice.changes.is_empty()) {
-        (true, true) => (Tone::Good, "✓ HOLDS as it is: ".to_owned()),
+        (true, true) => (Tone::Good, "✓ HOLDS without changes: ".to_owned()),
         (true, false) => (Tone::Good, format!("✓ HOLDS with {}: ", counted(changes(advice).len() as u64, "change"))),
-        (false, true) => (Tone::Bad, "✗ NOTHING HELPS: ".to_owned()),
-        (false, false) => (Tone::Doubt, "? BETTER, and not yet good: ".to_owned()),
+        (false, true) => (Tone::Bad, "✗ NO FIX FOUND: ".to_owned()),
+        (false, false) => (Tone::Doubt, "? IMPROVED, but still failing: ".to_owned()),
     };
     page.toned(tone, &head, &format!("{}, {}", advice.scenario.name, advice.strategy));
-    page.paragraph("  as it is: ", &told(&advice.before));
+    page.paragraph("  before: ", &told(&advice.before));
     if !advice.changes.is_empty() {
-        page.paragraph("  changed:  ", &told(&advice.after));
-        page.heading("CHANGE", "the one that helps most first");
+        page.paragraph("  after:  ", &told(&advice.after));
+        page.heading("CHANGE", "most effective first");
     }
     for alike in changes(advice) {
         change(&mut page, advice, &alike);
     }
     if !advice.remains.is_empty() {
-        page.heading("REMAINS", "no change that was tried helps against it");
+        page.heading("REMAINS", "problems that none of the tested changes fixed");
         for remains in &advice.remains {
             page.paragraph(&format!("  {}: ", remains.of), &remains.why);
         }
@@ -50,12 +50,14 @@ pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
 
 fn told(came: &Came) -> String {
     let failing = match came.failing {
-        0 => format!("none of {} fails", counted(came.seeds, "seed")),
-        failing => format!("{} of {} fail", count(failing), counted(came.seeds, "seed")),
+        0 => format!("0 of {} failed", counted(came.seeds, "seed")),
+        failing => format!("{} of {} failed", count(failing), counted(came.seeds, "seed")),
     };
     let lost = match came.lost {
-        0 => "nothing is lost".to_owned(),
-        lost => format!("{} lost, exposed for up to {}", counted(lost, "request"), length(came.exposed_s)),
+        0 => "no requests lost".to_owned(),
+        lost => {
+            format!("{} lost in total, at risk for up to {} per run", counted(lost, "request"), length(came.exposed_s))
+        }
     };
     format!("{failing}, {lost}; the upgrade takes up to {}", about(came.seconds))
 }
@@ -79,6 +81,23 @@ fn key(change: &Needed) -> &str {
     change.path[table..].trim_start_matches('.')
 }
 
+/// `key = value`, with an explanation where the TOML alone would mislead: `readiness = {}` adds a probe.
+fn assignment(shown_key: &str, change: &Needed) -> String {
+    let adds_probe = key(change) == "readiness" && change.value == "{}";
+    let note = if adds_probe { " (adds a readiness probe with default settings)" } else { "" };
+    format!("{shown_key} = {}{note}", change.value)
+}
+
+/// The names of the workloads that need the same change; beyond the first few, only their number.
+fn workloads(alike: &[&Needed]) -> String {
+    const NAMED: usize = 3;
+    let names: Vec<&str> = alike.iter().map(|change| change.of.as_str()).collect();
+    match names.len() > NAMED + 1 {
+        true => format!("{} and {} more workloads", names[..NAMED].join(", "), names.len() - NAMED),
+        false => listed(&names),
+    }
+}
+
 /// Where the workloads stand whose field it is; of many the first ones. A field of another kind of object names that kind.
 fn places(advice: &Advice, alike: &[&Needed]) -> String {
     if !alike[0].field.starts_with("spec.") {
@@ -88,7 +107,9 @@ fn places(advice: &Advice, alike: &[&Needed]) -> String {
         alike.iter().filter_map(|change| advice.places.get(&change.of)).map(String::as_str).collect();
     match known.len() {
         0 => String::new(),
-        all if all > FILES => format!(" in {} and {} more", known[..FILES].join(", "), all - FILES),
+        all if all > FILES => {
+            format!(" in {} and {}", known[..FILES].join(", "), counted((all - FILES) as u64, "more manifest"))
+        }
         _ => format!(" in {}", known.join(", ")),
     }
 }
@@ -96,12 +117,17 @@ fn places(advice: &Advice, alike: &[&Needed]) -> String {
 fn change(page: &mut Page, advice: &Advice, alike: &[&Needed]) {
     let first = alike[0];
     let shown = alike.iter().take(APPS).map(|change| change.of.as_str()).collect::<Vec<_>>().join(", ");
-    page.paragraph("  ", &format!("{} = {}", key(first), first.value));
-    let more = if alike.len() > APPS { format!(" and {} more", alike.len() - APPS) } else { String::new() };
-    page.paragraph("      of ", &format!("{shown}{more}"));
-    page.paragraph("      ", &format!("{}; it costs: {}", first.about, first.cost));
+    page.paragraph("  ", &assignment(key(first), first));
+    let more = if alike.len() > APPS {
+        format!(" and {}", counted((alike.len() - APPS) as u64, "more workload"))
+    } else {
+        String::new()
+    };
+    page.paragraph("      for: ", &format!("{shown}{more}"));
+    page.paragraph("      effect: ", first.about);
+    page.paragraph("      cost: ", first.cost);
     if first.without.seeds > 0 && alike.len() == 1 {
-        page.paragraph("      without it ", &told(&first.without));
+        page.paragraph("      without this change: ", &told(&first.without));
     }
     if !first.field.is_empty() {
         page.paragraph("      manifest: ", &format!("{}{}", first.field, places(advice, alike)));
@@ -111,21 +137,31 @@ fn change(page: &mut Page, advice: &Advice, alike: &[&Needed]) {
 /// What to do next about a run that did not hold, one line each: what was tried on its seed, and what it did.
 pub fn next(advice: &Advice) -> Vec<String> {
     let set = |alike: &Vec<&Needed>| match alike.len() {
-        1 => format!("{} = {}", alike[0].path, alike[0].value),
-        n => format!("{} = {} of {} and {} more", key(alike[0]), alike[0].value, alike[0].of, n - 1),
+        1 => assignment(&alike[0].path, alike[0]),
+        _ => format!("{} for {}", assignment(key(alike[0]), alike[0]), workloads(alike)),
     };
     let sets: Vec<String> = changes(advice).iter().map(set).collect();
     let mut lines = Vec::new();
     if !sets.is_empty() {
         let comes = match (advice.holds(), advice.after.lost) {
-            (true, _) => "then it holds with this seed".to_owned(),
-            (false, 0) => "then nothing is lost, and it does not hold yet".to_owned(),
+            (true, _) => "With this change, the run passes with the same seed".to_owned(),
+            (false, 0) => {
+                let failing: Vec<String> = advice.remains.iter().map(|remains| format!("`{}`", remains.of)).collect();
+                let failing = if failing.is_empty() { "its objective".to_owned() } else { listed(&failing) };
+                format!("With this change, no requests are lost, but the run still fails on {failing}")
+            }
             (false, lost) => {
-                format!("then it loses {} instead of {}", counted(lost, "request"), count(advice.before.lost))
+                format!(
+                    "With this change, the run loses {} instead of {}",
+                    counted(lost, "request"),
+                    count(advice.before.lost)
+                )
             }
         };
-        lines.push(format!("Set {}: {comes}. `rollproof advise` tries it on more.", sets.join("; ")));
+        lines.push(format!("Set {}. {comes}. Run `rollproof advise` to test it on more seeds.", sets.join("; ")));
     }
-    lines.extend(advice.remains.iter().take(1).map(|remains| format!("{}: {}.", remains.of, remains.why)));
+    lines.extend(
+        advice.remains.iter().take(1).map(|remains| format!("No fix found for `{}`: {}.", remains.of, remains.why)),
+    );
     lines.into_iter().map(|line| safe::escaped(&line).into_owned()).collect()
 }

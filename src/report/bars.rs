@@ -24,6 +24,20 @@ pub(super) const LETTERS: [(&str, char); 10] = [
     ("soak", 's'),
 ];
 
+/// A phase name for a legend, followed by its meaning unless the name is self-explanatory.
+pub(super) fn explained(phase: &str) -> String {
+    let meaning = match phase {
+        "premarked" => "preparing",
+        "surge-wait" => "waiting for surge nodes",
+        "detaching" => "leaving load balancers",
+        "transition" => "replacing or upgrading",
+        "gate" => "health check",
+        "soak" => "timed wait",
+        _ => return phase.to_owned(),
+    };
+    format!("{phase} ({meaning})")
+}
+
 /// Columns of the bars on a page of so many.
 pub(super) const fn room(columns: usize) -> usize {
     columns.saturating_sub(BESIDE)

@@ -16,7 +16,7 @@ use super::safe::drawable;
 
 /// A drawing could not be made. With fonts inside the program and memory as the target this is a defect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the drawing failed: {0}")]
+#[error("cannot draw the plot: {0}")]
 pub struct DrawError(String);
 
 /// Where a text stands against its point; vertically it is always centred.
@@ -240,7 +240,7 @@ fn fonts() -> Result<(), DrawError> {
         register_font("sans-serif", FontStyle::Normal, dejavu::sans::regular()).is_ok()
             && register_font("sans-serif", FontStyle::Bold, dejavu::sans::bold()).is_ok()
     });
-    if *done { Ok(()) } else { Err(DrawError("the built-in font cannot be read".to_owned())) }
+    if *done { Ok(()) } else { Err(DrawError("the built-in font could not be loaded".to_owned())) }
 }
 
 const fn anchor(side: Side) -> HPos {

@@ -18,7 +18,7 @@ pub fn table(class: &[Progress]) -> String {
             Cell::text(&one.folder),
         ]
     };
-    rows(HEAD, class.iter().map(row)).expect("a vector takes every byte, and all cells are text")
+    rows(HEAD, class.iter().map(row)).expect("writing UTF-8 CSV to memory cannot fail")
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ const NAME: usize = 16;
 pub fn page(class: &[Progress], look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     match class {
-        [] => page.line("no lab here: `rollproof lab start 1 DIR` begins one"),
+        [] => page.line("no labs found in this folder; start one with `rollproof lab start 1 DIR`"),
         _ if class.iter().any(|one| one.folder.contains('/')) => by_student(class, &mut page),
         _ => by_lab(class, &mut page),
     }
@@ -26,7 +26,7 @@ fn by_lab(class: &[Progress], page: &mut Page) {
     class.sort_by_key(|one| (one.lab, &one.folder));
     for one in class {
         let number = one.lab.map_or("?".to_owned(), |number| number.to_string());
-        let title = one.lab.and_then(find).map_or("which lab this is cannot be read", |lab| lab.title);
+        let title = one.lab.and_then(find).map_or("cannot tell which lab this folder contains", |lab| lab.title);
         page.line(&format!("  {number:>2}  {title:<48} {:<10} hints: {}  {}", word(one.state), one.hints, one.folder));
     }
 }
@@ -47,9 +47,9 @@ fn by_student(class: &[Progress], page: &mut Page) {
         page.line(&format!("{}{signs}  {passed:>6}", padded(student, NAME)));
     }
     page.gap();
-    page.line("✓ passes   · not yet   ! a file cannot be read");
+    page.line("✓ passed   · not passed yet   ! a lab file is unreadable");
     for one in class.iter().filter(|one| one.lab.is_none()) {
-        page.line(&format!("which lab this is cannot be read: {}", one.folder));
+        page.line(&format!("cannot tell which lab this folder contains: {}", one.folder));
     }
 }
 

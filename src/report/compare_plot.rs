@@ -76,14 +76,15 @@ fn nice(value: f64) -> f64 {
 fn page(found: &Comparison) -> Canvas {
     let mut canvas = Canvas::new(SIZE.0, SIZE.1);
     let best = found.rows.first().filter(|_| found.ties.is_empty());
-    let best = best.map_or_else(|| "no winner".to_owned(), |row| format!("best: {}", row.name));
-    let title = format!("{}: exposure against length of {} plans; {best}", found.scenario.name, found.rows.len());
+    let best = best.map_or_else(|| "no clear winner".to_owned(), |row| format!("best: {}", row.name));
+    let title =
+        format!("{}: time at risk vs. duration of {} upgrade plans; {best}", found.scenario.name, found.rows.len());
     canvas.bold((28, 30), &cut_to(&title, X.1 - 28, 22, true), 22, TEXT, Side::Start);
     let items = vec![
-        Item::new(Swatch::Dot, GREEN, "no seed refutes it"),
-        Item::new(Swatch::Dot, VERMILLION, "some seed refutes it"),
-        Item::new(Swatch::Bar, SOFT, "middle 90 % of the seeds"),
-        Item::new(Swatch::Ring, BLUE, "on the front: nothing is better in both"),
+        Item::new(Swatch::Dot, GREEN, "all seeds passed"),
+        Item::new(Swatch::Dot, VERMILLION, "at least one seed failed"),
+        Item::new(Swatch::Bar, SOFT, "5th to 95th percentile of seeds"),
+        Item::new(Swatch::Ring, BLUE, "Pareto front: no other plan is both safer and faster"),
     ];
     legend::draw(&mut canvas, (28, 54), X.1, &[("", items)]);
     let scale = Scale::of(found);
@@ -111,8 +112,8 @@ fn axes(canvas: &mut Canvas, scale: &Scale) {
     }
     canvas.line((X.0, Y.0), (X.0, Y.1), RULE);
     canvas.line((X.0, Y.1), (X.1, Y.1), RULE);
-    canvas.bold((X.0, Y.0 - 16), "exposure of users (median)", LABEL, TEXT, Side::Start);
-    canvas.bold((X.1, Y.1 + 40), "length of the upgrade (median)", LABEL, TEXT, Side::End);
+    canvas.bold((X.0, Y.0 - 16), "time at risk of dropping requests (median)", LABEL, TEXT, Side::Start);
+    canvas.bold((X.1, Y.1 + 40), "upgrade duration (median)", LABEL, TEXT, Side::End);
 }
 
 /// A line along the plans of the front, from the quickest.
@@ -150,7 +151,7 @@ fn names(canvas: &mut Canvas, scale: &Scale, rows: &[Row]) {
     order.sort_by_key(|row| std::cmp::Reverse(place(scale, row)));
     for row in order {
         let at = place(scale, row);
-        let mark = if row.refuted == 0 { String::new() } else { format!(" (refuted by {})", row.refuted) };
+        let mark = if row.refuted == 0 { String::new() } else { format!(" (failed seeds: {})", row.refuted) };
         let name = format!("{}{mark}", row.name);
         let width = text_width(&name, LABEL, false);
         let (x, side) = if at.0 + 12 + width > X.1 { (at.0 - 12, Side::End) } else { (at.0 + 12, Side::Start) };

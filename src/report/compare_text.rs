@@ -12,7 +12,7 @@ const NAME: usize = 18;
 /// Columns of the figures of loss and length, of margins and cost, and of two plans.
 const LOSSES: [usize; 6] = [9, 9, 8, 9, 9, 16];
 const COSTS: [usize; 6] = [10; 6];
-const DIFFERENCES: [usize; 7] = [8; 7];
+const DIFFERENCES: [usize; 7] = [7, 7, 7, 9, 8, 10, 8];
 /// Columns of the widest of them, and of the margin.
 const FIGURES: usize = 62;
 /// What stands for a figure that nobody can observe.
@@ -55,12 +55,13 @@ fn verdict(page: &mut Page, found: &Comparison, labels: &Labels<'_>) {
         page.paragraph("  ", &winner::tie(found, &labels.own, tie));
     }
     if !labels.shared.is_empty() {
-        page.paragraph("  ", &format!("all names begin with {}", labels.shared));
+        page.paragraph("  ", &format!("common prefix omitted from the names below: {}", labels.shared));
     }
     let seeds = counted(found.seeds, "seed");
     let about = format!(
-        "{seeds} of each, the same for all; medians; ranked by refuting seeds, completion, exposure, length; * on the front of \
-         exposure and length; {HIDDEN}: not observable there, and so not ranked; model {}",
+        "Each plan ran on the same {seeds}. Values are medians. Plans are ranked by failed seeds, then completion, \
+         time at risk of dropping requests, and duration. * marks the Pareto front: no other plan is both safer and \
+         faster. {HIDDEN}: not observable with this plan, so not ranked. Model version {}.",
         found.model_version
     );
     page.paragraph("  ", &about);
@@ -101,8 +102,8 @@ fn mark(row: &Row) -> &'static str {
 }
 
 fn losses(page: &mut Page, found: &Comparison, table: &Table<'_>) {
-    page.heading("LOSS AND LENGTH", "");
-    table.head(page, &["refuted", "complete", "lost", "exposed", "length", "5 .. 95 %"], &LOSSES);
+    page.heading("REQUEST LOSS AND DURATION", "");
+    table.head(page, &["failed", "complete", "lost", "at risk", "duration", "p5..p95"], &LOSSES);
     for (plan, row) in found.rows.iter().enumerate() {
         let cells = [
             format!("{}/{}", row.refuted, found.seeds),
@@ -117,23 +118,24 @@ fn losses(page: &mut Page, found: &Comparison, table: &Table<'_>) {
 }
 
 fn costs(page: &mut Page, found: &Comparison, table: &Table<'_>) {
-    page.heading("MARGINS AND COST", "");
-    table.head(page, &["quorum", "API gap", "moves", "ready", "extra h", "no return"], &COSTS);
+    page.heading("SAFETY MARGINS AND COST", "");
+    table.head(page, &["tolerance", "API gap", "moves/pod", "min ready", "node-hrs", "no return"], &COSTS);
     for (plan, row) in found.rows.iter().enumerate() {
         let hidden = || HIDDEN.to_owned();
         let cells = [
             row.quorum_margin.map_or_else(hidden, |margin| format!("{margin:+}")),
             row.api_gap_s.map_or_else(hidden, short_length),
             format!("{:.1}", row.moves_per_pod),
-            row.min_ready.as_ref().map_or_else(|| "-".to_owned(), |(_, share)| format!("{:.0} %", share * 100.0)),
+            row.min_ready.as_ref().map_or_else(|| "-".to_owned(), |(_, share)| format!("{:.0}%", share * 100.0)),
             format!("{:.2}", row.extra_node_hours),
             row.no_return_s.map_or_else(hidden, short_length),
         ];
         table.row(page, (mark(row), plan), &cells, &COSTS);
     }
-    let notes = "quorum: smallest margin of etcd's voters; API gap: the longest; moves: pods created for each pod; ready: \
-                 the smallest share of any app's pods; extra h: machine hours beyond the cluster's size; no return: when \
-                 the first master changes.";
+    let notes = "tolerance: lowest etcd failure tolerance (negative: quorum lost); API gap: longest API server outage; \
+                 moves/pod: replacement pods created per pod; min ready: lowest share of ready pods in any workload; \
+                 node-hrs: node-hours above the normal cluster size; no return: time until the first control-plane \
+                 node runs the new version and cannot be rolled back.";
     page.paragraph("  ", notes);
 }
 
@@ -142,8 +144,9 @@ fn pairs(page: &mut Page, found: &Comparison, table: &Table<'_>) {
         return;
     }
     let confidence = found.confidence * 100.0;
-    page.heading("ON THE SAME SEEDS", &format!("less the first's; medians lie there with {confidence} %"));
-    table.head(page, &["loses", "first", "p", "exposed", "to", "length", "to"], &DIFFERENCES);
+    let first = table.names.first().copied().unwrap_or_default();
+    page.heading("ON THE SAME SEEDS", &format!("median difference from {first}, {confidence}% confidence interval"));
+    table.head(page, &["worse", "better", "p", "at risk", "to", "duration", "to"], &DIFFERENCES);
     for (index, pair) in found.pairs.iter().enumerate() {
         let ends = |(low, high): (f64, f64)| [signed(low), signed(high)];
         let difference = |interval: Option<(f64, f64)>| interval.map_or_else(|| ["?".to_owned(), String::new()], ends);
@@ -155,7 +158,8 @@ fn pairs(page: &mut Page, found: &Comparison, table: &Table<'_>) {
     }
     page.paragraph(
         "  ",
-        "loses, first: seeds that refute only it, and only the first; p: exact McNemar, corrected by Holm over all pairs \
-         of plans. Each interval stands alone: not all of them hold together with that confidence.",
+        "worse: seeds that fail with this plan but not with the top-ranked one; better: the reverse; p: exact \
+         McNemar test, Holm-corrected over all pairs of plans. The confidence level applies to each interval \
+         separately, not to all of them together.",
     );
 }

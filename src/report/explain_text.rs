@@ -12,7 +12,7 @@ pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<Step>)], look: impl Into
     let mut page = Page::new(look);
     let about = format!("{}, {}, seed {}", outcome.scenario.name, outcome.strategy, outcome.seed);
     if chains.is_empty() {
-        page.toned(Tone::Good, "nothing to explain: ", &format!("no law was broken ({about})"));
+        page.toned(Tone::Good, "nothing to explain: ", &format!("no invariant was violated ({about})"));
     }
     for (index, (reason, steps)) in chains.iter().enumerate() {
         if index > 0 {

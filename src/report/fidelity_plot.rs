@@ -51,10 +51,10 @@ fn page(family: &Family) -> Canvas {
     let title = cut_to(&finding(family), MARGIN.1 - MARGIN.0, 22, true);
     canvas.bold((MARGIN.0, 30), &title, 22, TEXT, Side::Start);
     let items = vec![
-        Item::new(Swatch::Solid, SKY.at(60), "simulated 5 to 95 %"),
-        Item::new(Swatch::Bar, BLUE, "simulated median (upright)"),
+        Item::new(Swatch::Solid, SKY.at(60), "simulated, 5th to 95th percentile"),
+        Item::new(Swatch::Bar, BLUE, "simulated median (vertical line)"),
         Item::new(Swatch::Dot, TEXT, "measured"),
-        Item::new(Swatch::Ring, SOFT, "measured, not judged: busy machine, or a parameter was set by it"),
+        Item::new(Swatch::Ring, SOFT, "measured but excluded: host was busy, or used for calibration"),
     ];
     legend::draw(&mut canvas, (MARGIN.0, 54), MARGIN.1, &[("", items)]);
     let mut top = TOP;
@@ -74,8 +74,8 @@ fn finding(family: &Family) -> String {
     let count = failing.len();
     failing.dedup();
     match count {
-        0 => format!("{}: all {} fit", family.name, counted(judged, "row")),
-        _ => format!("{}: {count} of {} do not fit: {}", family.name, counted(judged, "row"), failing.join(", ")),
+        0 => format!("{}: simulation fits the measurements for all {}", family.name, counted(judged, "metric")),
+        _ => format!("{}: {count} of {} do not fit: {}", family.name, counted(judged, "metric"), failing.join(", ")),
     }
 }
 
@@ -96,14 +96,14 @@ fn lane(canvas: &mut Canvas, y: i32, row: &Figure) {
         Verdict::Fits => ("fits", GREEN),
         Verdict::Off => ("does not fit", VERMILLION),
         Verdict::TooWide => ("too wide", VERMILLION),
-        Verdict::NotJudged => ("not judged", SOFT),
-        Verdict::Fitted => ("set by it", SOFT),
+        Verdict::NotJudged => ("excluded", SOFT),
+        Verdict::Fitted => ("calibrated", SOFT),
     };
     canvas.bold((MARGIN.1, y), word, NOTE, ink, Side::End);
     let shown = row.measured.iter().copied().chain([row.low, row.high, row.median]).flatten();
     let (from, to) = shown.fold((f64::INFINITY, f64::NEG_INFINITY), |(low, high), x| (low.min(x), high.max(x)));
     if from > to {
-        canvas.text((AXIS.0 + 6, y), "never, neither measured nor simulated", NOTE, SOFT, Side::Start);
+        canvas.text((AXIS.0 + 6, y), "never occurred, in measurements or in simulation", NOTE, SOFT, Side::Start);
         return;
     }
     let x = |value: f64| place(value, from, to);
@@ -124,7 +124,7 @@ fn lane(canvas: &mut Canvas, y: i32, row: &Figure) {
     canvas.text((AXIS.0 - 12, y), &end(from), NOTE, SOFT, Side::End);
     let never = row.measured.iter().filter(|value| value.is_none()).count();
     let last = (to > from).then(|| end(to));
-    let never = (never > 0).then(|| format!("{never} never"));
+    let never = (never > 0).then(|| format!("{never} absent"));
     let told: Vec<String> = last.into_iter().chain(never).collect();
     canvas.text((AXIS.1 + 12, y), &told.join(", "), NOTE, SOFT, Side::Start);
 }

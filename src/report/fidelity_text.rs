@@ -33,23 +33,26 @@ fn verdict(page: &mut Page, fidelity: &Fidelity) {
     let rows = &fidelity.rows;
     if fidelity.fits {
         let all = match rows.judged {
-            1 => "the one row that is judged".to_owned(),
-            rows => format!("all {} that are judged", counted(rows, "row")),
+            1 => "the simulation matches the one measured metric that was compared".to_owned(),
+            rows => format!("the simulation matches the measurements for all {} compared", counted(rows, "metric")),
         };
         page.toned(Tone::Good, "✓ FITS: ", &all);
     } else if rows.judged == 0 {
-        page.toned(Tone::Doubt, "? UNDECIDED: ", "nothing was judged");
+        page.toned(Tone::Doubt, "? UNDECIDED: ", "no measurements could be compared with the simulation");
     } else {
         let failing = rows.off + rows.too_wide;
-        let told = format!("{failing} of {} that are judged", counted(rows.judged, "row"));
+        let told = format!(
+            "the simulation differs from the measurements for {failing} of {} compared",
+            counted(rows.judged, "metric")
+        );
         page.toned(Tone::Bad, "✗ DOES NOT FIT: ", &told);
     }
     if let Some(first) = &fidelity.first {
-        page.paragraph("  first: ", first);
+        page.paragraph("  first mismatch: ", first);
     }
     let settings: usize = fidelity.families.iter().map(|family| family.settings.len()).sum();
-    let (settings, seeds) = (counted(settings as u64, "setting"), counted(fidelity.seeds, "seed"));
-    page.paragraph("  ", &format!("{settings}, {seeds} each, model {}", fidelity.model_version));
+    let (settings, seeds) = (counted(settings as u64, "configuration"), counted(fidelity.seeds, "seed"));
+    page.paragraph("  ", &format!("{settings}, {seeds} each, model version {}", fidelity.model_version));
 }
 
 fn experiment(page: &mut Page, family: &Family) {
@@ -64,9 +67,10 @@ fn table(page: &mut Page, setting: &Setting) {
     page.paragraph("  ", &setting.params);
     let judged = setting.repetitions.iter().filter(|repetition| repetition.judged).count();
     let all = counted(setting.repetitions.len() as u64, "repetition");
-    let busy = if judged == setting.repetitions.len() { "" } else { "; on the others the machine was busy" };
-    page.toned(Tone::Dim, &format!("  {all}, {judged} judged{busy}"), "");
-    let head = ["row", "measured", "median", "5 % to 95 %", "p"];
+    let busy =
+        if judged == setting.repetitions.len() { "" } else { "; the others were excluded because the host was busy" };
+    page.toned(Tone::Dim, &format!("  {all}, {judged} compared{busy}"), "");
+    let head = ["metric", "measured", "median", "p5 to p95", "p"];
     line(page, Some(Tone::Dim), head.map(str::to_owned), "");
     for row in &setting.rows {
         let tone = match row.verdict {
@@ -101,8 +105,8 @@ const fn outcome(verdict: Verdict) -> &'static str {
         Verdict::Fits => "fits",
         Verdict::Off => "OFF",
         Verdict::TooWide => "WIDE",
-        Verdict::NotJudged => "not judged",
-        Verdict::Fitted => "set by it",
+        Verdict::NotJudged => "excluded",
+        Verdict::Fitted => "calibrated",
     }
 }
 
@@ -173,14 +177,14 @@ fn public_cases(page: &mut Page, cases: &[PublicCase]) {
         return;
     }
     let failing = cases.iter().filter(|case| !case.fits).count();
-    page.heading("PUBLIC CASES", &format!("{} of {} fit", cases.len() - failing, cases.len()));
+    page.heading("PUBLIC CASES", &format!("{} of {} match the simulation", cases.len() - failing, cases.len()));
     for case in cases {
         page.gap();
         let (tone, mark) = if case.fits { (Tone::Good, "  ✓ ") } else { (Tone::Bad, "  ✗ ") };
         page.toned(tone, mark, &case.name);
         page.paragraph("      expected: ", &case.expected);
         page.paragraph("      simulated: ", &case.simulated);
-        page.paragraph("      asked: ", &case.asked);
+        page.paragraph("      checked: ", &case.asked);
         page.paragraph("      source: ", &case.source);
     }
 }
@@ -194,10 +198,11 @@ fn coverage(page: &mut Page, tests: &[Coverage]) {
     page.heading("COVERAGE", sum);
     page.paragraph(
         "  ",
-        "Measured values inside the simulated central intervals, or near: as far outside as the instrument cannot tell; \
-         one of each repetition.",
+        "Counts the measured values (one per repetition) inside each simulated central interval. \"near\" also \
+         includes values within the measurement resolution of the interval. The p columns give the probability of so \
+         few near, or so many inside, if the model is correct.",
     );
-    page.toned(Tone::Dim, "  rows       interval   inside  near  expected  p few near  p many inside", "");
+    page.toned(Tone::Dim, "  metrics    interval   inside  near  expected  p few near  p many inside", "");
     for test in tests {
         let aspect = test.aspect.map_or("all", Aspect::name);
         let inside = format!("{} of {}", test.inside, test.of);
@@ -235,8 +240,11 @@ fn clusters(page: &mut Page, families: &[Family]) {
     }
     page.heading("CLUSTERS", "");
     for (version, (rows, [inside, all])) in found {
-        let (fit, judged) = (rows.fit, counted(rows.judged, "row"));
-        let told = format!("{fit} of {judged} fit; {inside} of {all} values lie in the central 90 %");
+        let (fit, judged) = (rows.fit, counted(rows.judged, "metric"));
+        let told = format!(
+            "{fit} of {judged} fit; {inside} of {all} measured values are between the simulated 5th and 95th \
+             percentiles"
+        );
         page.paragraph(&format!("  {version}: "), &told);
     }
 }
@@ -244,8 +252,8 @@ fn clusters(page: &mut Page, families: &[Family]) {
 fn total(page: &mut Page, fidelity: &Fidelity) {
     let rows = &fidelity.rows;
     let sum = format!(
-        "{} judged: {} fit, {} elsewhere (OFF), {} too wide (WIDE)",
-        counted(rows.judged, "row"),
+        "{} compared: {} fit, {} differ (OFF), {} with too wide a simulated range (WIDE)",
+        counted(rows.judged, "metric"),
         rows.fit,
         rows.off,
         rows.too_wide
@@ -255,11 +263,12 @@ fn total(page: &mut Page, fidelity: &Fidelity) {
         let (not_judged, fitted) = (rows.not_judged, rows.fitted);
         page.paragraph(
             "  ",
-            &format!("not judged: {not_judged} of busy machines, {fitted} that a parameter was set by"),
+            &format!("not compared: {not_judged} measured on a busy host, {fitted} used to calibrate the model"),
         );
     }
-    let legend = "measured: values, or the least and the most; median and 5 % to 95 %: of simulated runs in which it \
-                  happened; times in seconds from the act; (mid), (max): middle and longest of a repetition's pods; p: \
-                  how likely so different a location is if the model is true, before the correction for all rows";
+    let legend = "measured: the measured values, or their minimum and maximum; median and p5 to p95: from the \
+                  simulated runs in which the event occurred; times are seconds since the experiment's action; (mid), \
+                  (max): median and maximum over the pods of one repetition; p: probability of a difference this large \
+                  if the model is correct, before correction for multiple comparisons";
     page.paragraph("  ", legend);
 }

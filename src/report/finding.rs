@@ -19,31 +19,36 @@ pub fn finding(outcome: &Outcome) -> String {
         UpgradeResult::Completed => {}
         UpgradeResult::Failed => parts.push("the upgrade failed".to_owned()),
         UpgradeResult::Stalled => parts.push("the upgrade stalled".to_owned()),
-        UpgradeResult::Horizon => parts.push("the upgrade did not end in time".to_owned()),
+        UpgradeResult::Horizon => parts.push("the upgrade did not finish within the simulation limits".to_owned()),
     }
     if let Some(etcd) = outcome.etcd.as_ref().filter(|etcd| etcd.quorum_breaks > 0) {
-        parts.push(format!("etcd without quorum for {}", length(etcd.quorum_lost_s)));
+        parts.push(format!("etcd lost quorum for {}", length(etcd.quorum_lost_s)));
     }
     if requests.lost == 0 && requests.exposed_s > 0.0 {
-        parts.push(format!("nothing lost, but by luck only: exposed for {}", length(requests.exposed_s)));
+        parts.push(format!(
+            "no requests lost with this seed, but at risk of dropping requests for {}",
+            length(requests.exposed_s)
+        ));
     }
     if outcome.pdb_violations > 0 && outcome.verdict == Verdict::Refuted {
-        parts.push(format!("{} below a budget", counted(outcome.pdb_violations, "time")));
+        parts.push(counted(outcome.pdb_violations, "PodDisruptionBudget violation"));
     }
     if outcome.skew_violations > 0 && outcome.verdict == Verdict::Refuted {
-        parts.push("versions too far apart".to_owned());
+        parts.push("version skew policy violated".to_owned());
     }
-    let at_rest = outcome.upgrade.steps.is_empty().then(|| "no machine was upgraded".to_owned());
+    let at_rest = outcome.upgrade.steps.is_empty().then(|| "no node was upgraded".to_owned());
     let beside: String = at_rest.into_iter().chain(down_meanwhile(outcome)).map(|told| format!("; {told}")).collect();
     match (parts.first(), outcome.reasons.first(), outcome.verdict) {
         (Some(_), ..) => parts.join("; "),
-        (None, Some(reason), Verdict::Refuted | Verdict::Undecided) => format!("{} was not met", reason.law),
-        (None, None, Verdict::Undecided) => "a limit was reached before an answer".to_owned(),
+        (None, Some(reason), Verdict::Refuted | Verdict::Undecided) => {
+            format!("the `{}` check did not pass", reason.law)
+        }
+        (None, None, Verdict::Undecided) => "a simulation limit was reached before a verdict".to_owned(),
         // That nothing was lost would sound like an answer.
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) if requests.sent == 0 => {
-            format!("no request was sent{beside}")
+            format!("no requests were sent{beside}")
         }
-        (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => format!("nothing lost{beside}"),
+        (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => format!("no requests lost{beside}"),
     }
 }
 
@@ -53,9 +58,9 @@ fn down_meanwhile(outcome: &Outcome) -> Option<String> {
     let mut down = outcome.pods.min_ready.iter().filter(|(app, ready)| **ready == 0 && !is_asked(app));
     let first = down.next()?.0;
     Some(match down.count() {
-        0 => format!("{first} was down for a time, and nobody asks it here"),
-        1 => format!("{first} and another app were down for a time, and nobody asks them here"),
-        n => format!("{first} and {n} more apps were down for a time, and nobody asks them here"),
+        0 => format!("{first} temporarily had no ready pods (no traffic to it is simulated)"),
+        1 => format!("{first} and 1 other workload temporarily had no ready pods (no traffic to them is simulated)"),
+        n => format!("{first} and {n} other workloads temporarily had no ready pods (no traffic to them is simulated)"),
     })
 }
 
@@ -92,7 +97,10 @@ mod tests {
     #[test]
     fn a_title_states_the_finding() {
         let (outcome, trace) = (sample::holds(), sample::book_trace());
-        assert_eq!(title(&outcome, Some(&trace)), "book-ch18: kops-1.15, 1.14.10 to 1.15.7 in 31 min: nothing lost");
+        assert_eq!(
+            title(&outcome, Some(&trace)),
+            "book-ch18: kops-1.15, 1.14.10 to 1.15.7 in 31 min: no requests lost"
+        );
         assert_eq!(finding(&sample::refuted()), "41 of 1,204,331 requests lost");
     }
 
@@ -101,14 +109,14 @@ mod tests {
         let mut outcome = sample::holds();
         outcome.verdict = Verdict::Refuted;
         outcome.requests.exposed_s = 2.5;
-        assert_eq!(finding(&outcome), "nothing lost, but by luck only: exposed for 2.5 s");
+        assert_eq!(finding(&outcome), "no requests lost with this seed, but at risk of dropping requests for 2.5 s");
     }
 
     #[test]
     fn nothing_lost_is_only_said_where_something_was_sent() {
         let mut outcome = sample::holds();
         (outcome.requests.sent, outcome.requests.ok) = (0, 0);
-        assert_eq!(finding(&outcome), "no request was sent");
+        assert_eq!(finding(&outcome), "no requests were sent");
     }
 
     #[test]
@@ -120,6 +128,6 @@ mod tests {
     fn an_undecided_run_names_what_was_not_met() {
         let mut outcome = sample::holds();
         outcome.verdict = Verdict::Undecided;
-        assert_eq!(finding(&outcome), "a limit was reached before an answer");
+        assert_eq!(finding(&outcome), "a simulation limit was reached before a verdict");
     }
 }

@@ -52,14 +52,14 @@ pub(super) fn lines(page: &mut Page, findings: &[Finding]) {
     /// Names that are told.
     const NAMED: usize = 6;
     for Shared { finding, others } in shared(findings) {
-        page.paragraph("  look: ", &format!("{} ({})", finding.message, finding.rule));
+        page.paragraph("  note: ", &format!("{} ({})", finding.message, finding.rule));
         if !others.is_empty() {
             let names: Vec<String> = others.iter().take(NAMED).map(|name| format!("`{name}`")).collect();
             let more = match others.len().saturating_sub(NAMED) {
                 0 => String::new(),
                 more => format!(" and {more} more"),
             };
-            page.paragraph("        ", &format!("the same is true of {}{more}", names.join(", ")));
+            page.paragraph("        ", &format!("also applies to {}{more}", names.join(", ")));
         }
         page.paragraph("        → ", &finding.help);
     }
@@ -77,9 +77,9 @@ mod tests {
             help: "two or more".to_owned(),
         };
         let findings: Vec<Finding> = (1..=40).map(finding).collect();
-        let wanted = "  look: `web-1` has one replica (single-replica)
-        the same is true of `web-2`, `web-3`, `web-4`, `web-5`, `web-6`, `web-7`
-        and 33 more
+        let wanted = "  note: `web-1` has one replica (single-replica)
+        also applies to `web-2`, `web-3`, `web-4`, `web-5`, `web-6`, `web-7` and
+        33 more
         → two or more
 ";
         assert_eq!(render(&findings), wanted);

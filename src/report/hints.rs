@@ -21,14 +21,23 @@ pub(super) fn hints(outcome: &Outcome) -> Vec<String> {
         hints.push(for_loss(loss, &app));
     }
     if outcome.pdb_violations > 0 && outcome.verdict == Verdict::Refuted {
-        hints.push("Something took pods without asking their budget: drain by eviction, not by deletion.".to_owned());
+        hints.push(
+            "Pods were removed in violation of their PodDisruptionBudget. Drain nodes with the Eviction API instead \
+             of deleting pods."
+                .to_owned(),
+        );
     }
     if outcome.skew_violations > 0 && outcome.verdict == Verdict::Refuted {
-        hints.push("Upgrade the masters first, and go one minor at a time (strategy.hops).".to_owned());
+        hints.push(
+            "To stay within the version skew policy, upgrade the control plane first, one minor version at a time \
+             (strategy.hops)."
+                .to_owned(),
+        );
     }
     if !outcome.never_struck.is_empty() && outcome.verdict == Verdict::Holds {
         hints.push(
-            "It held without the fault above: give that a moment that this plan has, a time or a phase of the timeline."
+            "The run passed, but a fault listed above was never injected. Set its `at` to a time or phase that \
+             occurs in this upgrade, and check that its target exists then."
                 .to_owned(),
         );
     }
@@ -43,22 +52,23 @@ pub(super) fn hints(outcome: &Outcome) -> Vec<String> {
 fn quorum(etcd: &EtcdFigures) -> String {
     match (etcd.min_members, etcd.min_members.saturating_add_signed(-etcd.min_margin)) {
         (0, 2..) => {
-            "Every member of etcd was down at once, which no gate prevents: keep a snapshot from before the upgrade \
-                     (step etcd-snapshot), and practise its restore."
+            "All etcd members were down at once, which no health check can prevent. Take an etcd snapshot before the \
+             upgrade (step etcd-snapshot) and practise restoring it."
                 .to_owned()
         }
         (0, _) => {
-            "etcd has one member, so its every stop is an outage: run three or more, or accept it in [objective]."
+            "etcd has only one member, so every restart is an outage. Run three or more members, or allow the outage \
+             with quorum_breaks in [objective]."
                 .to_owned()
         }
         (1, 2) => {
-            "Two of etcd's members must be up, and one was: run three masters or more, and take them one at a time, \
-                   each after etcd has its member back."
+            "etcd needs two members for quorum, but only one was up. Run at least three control-plane nodes, upgrade \
+             them one at a time, and wait for each etcd member to rejoin."
                 .to_owned()
         }
         (_, needed) => format!(
-            "{needed} of etcd's members must be up: take masters one at a time, each after etcd has its member back (a \
-             gate between them)."
+            "etcd needs {needed} members for quorum. Upgrade control-plane nodes one at a time, with a health check \
+             that waits for each etcd member to rejoin."
         ),
     }
 }
@@ -68,16 +78,23 @@ fn stuck(outcome: &Outcome, hints: &mut Vec<String>) {
     match outcome.upgrade.result {
         UpgradeResult::Completed => {}
         UpgradeResult::Failed | UpgradeResult::Stalled if outcome.upgrade.is_blocked_by_pdb() => hints.push(
-            "The budget never allows an eviction: give the app one replica more, or let pdb.max_unavailable be 1."
+            "A PodDisruptionBudget is blocking the drain. If one of its pods is Pending or not Ready, fix that \
+             first, for example by adding node capacity. Otherwise add a replica or set pdb.max_unavailable = 1."
                 .to_owned(),
         ),
-        UpgradeResult::Stalled => hints.push("Remove the blocker above; until then no waiting helps.".to_owned()),
+        UpgradeResult::Stalled => hints.push(
+            "Fix the blocker shown above. The upgrade cannot continue until you do, however long it waits.".to_owned(),
+        ),
         UpgradeResult::Failed => {
             hints.push(
-                "The tool gave up on the blocker above; the cluster stays as it is until somebody acts.".to_owned(),
+                "The upgrade tool exited on the error shown above and will not retry. Fix the cause, then run the \
+                 upgrade again."
+                    .to_owned(),
             );
         }
-        UpgradeResult::Horizon => hints.push("Give the run a longer horizon, or the plan fewer waits.".to_owned()),
+        UpgradeResult::Horizon => hints.push(
+            "Raise the simulated time limit (limits.horizon), or shorten the waits in the upgrade plan.".to_owned(),
+        ),
     }
 }
 
@@ -97,7 +114,7 @@ fn worst_losses(requests: &Requests) -> Vec<(Loss, String)> {
                 worst = Some((app, hit(share)));
             }
         }
-        worst.map_or_else(|| "the app".to_owned(), |(app, _)| format!("`{app}`"))
+        worst.map_or_else(|| "the workload".to_owned(), |(app, _)| format!("`{app}`"))
     };
     losses.into_iter().map(|(_, loss)| (loss, hardest(loss))).collect()
 }
@@ -106,41 +123,42 @@ fn worst_losses(requests: &Requests) -> Vec<(Loss, String)> {
 fn for_loss(loss: Loss, app: &str) -> String {
     match loss {
         Loss::Refused => format!(
-            "refused: {app} stops listening while some node still sends to it. Give it a pre_stop longer than the \
-             slowest rule change (endpoint update and kube-proxy sync)."
+            "refused: requests reached pods of {app} that were not listening. Add a preStop delay (pre_stop) longer \
+             than the endpoint update plus the kube-proxy sync. If the pods were still starting, add a readiness \
+             probe."
         ),
         Loss::Reset => format!(
-            "reset: {app} exits under open requests. Let it finish them on SIGTERM (on_sigterm = \"drain\"), with a \
-             grace longer than its slowest request."
+            "reset: pods of {app} exited with requests in flight. Finish those requests on SIGTERM (on_sigterm = \
+             \"drain\"), and set a termination grace period longer than the slowest request."
         ),
         Loss::BlackHole => format!(
-            "black-hole: requests for {app} went to an address nobody answers for. Drain and detach a machine before \
-             it stops, and wait until its load balancer has forgotten it; give pods a pre_stop that outlasts their \
-             endpoint."
+            "black-hole: requests for {app} timed out because their pod or node was gone. Drain each node and wait \
+             for its load balancer to deregister it before shutdown. Give pods a preStop delay (pre_stop) that \
+             outlasts their removal from the endpoints."
         ),
         Loss::NoEndpoint => format!(
-            "no-endpoint: {app} had no ready pod. Run two or more, spread them over nodes, and give them a budget \
-             (pdb.min_available)."
+            "no-endpoint: {app} had no ready pods. Run at least two replicas, spread them across nodes, and add a \
+             PodDisruptionBudget (pdb.min_available)."
         ),
         Loss::Overload => format!(
-            "overload: the pods of {app} that were left could not carry the load. Take fewer nodes at a time, surge \
-             first, or run more replicas."
+            "overload: the remaining pods of {app} could not handle the load. Drain fewer nodes at a time, add surge \
+             nodes first, or run more replicas."
         ),
         Loss::StreamDropped => format!(
-            "stream-dropped: long streams to {app} end with their pod. Give them a longer grace, or clients that \
-             reconnect and resume."
+            "stream-dropped: long-lived streams to {app} were cut when their pod stopped. Increase the termination \
+             grace period, or make clients reconnect and resume."
         ),
         Loss::NoTarget => format!(
-            "no-target: the load balancer before {app} had no healthy target. Replace fewer of its nodes at a time, \
-             and wait for health checks between them."
+            "no-target: the load balancer for {app} had no healthy targets. Replace fewer of its nodes at a time, \
+             and wait for its health checks to pass between batches."
         ),
         Loss::Dns => format!(
-            "dns: clients of {app} could not resolve its name. Run cluster DNS with two pods on different nodes and a \
-             budget, and a cache on each node (NodeLocal DNSCache)."
+            "dns: clients of {app} could not resolve its name. Run at least two cluster DNS pods on different nodes \
+             with a PodDisruptionBudget, and enable NodeLocal DNSCache."
         ),
         Loss::ServerError => format!(
-            "server-error: new pods of {app} answer with errors. Give its new version less of the traffic at first, and \
-             let an analysis stop it (a canary)."
+            "server-error: new pods of {app} returned errors. Use a canary rollout: send the new version a small \
+             share of the traffic first, and abort if its analysis fails."
         ),
     }
 }
@@ -148,27 +166,33 @@ fn for_loss(loss: Loss, app: &str) -> String {
 /// A hint where nothing was lost and nothing is stuck.
 fn otherwise(outcome: &Outcome) -> String {
     match outcome.verdict {
-        Verdict::Undecided => "Raise the limit named above, or make the scenario smaller.".to_owned(),
+        Verdict::Undecided => {
+            "Raise the simulation limit named above in [limits], or make the scenario smaller.".to_owned()
+        }
         Verdict::Refuted if outcome.requests.exposed_s > 0.0 => {
-            "No request was lost with this seed, but some could have been: the chain above names the pod that still \
-             got traffic."
+            "No requests were lost with this seed, but they could be with another. The event chain above shows which \
+             pod was still receiving traffic."
                 .to_owned()
         }
         Verdict::Refuted => {
-            "See the reasons above; `rollproof check` names what the file itself says wrong.".to_owned()
+            "Fix the violations listed above. `rollproof check` reports problems that are visible in the scenario \
+             file itself."
+                .to_owned()
         }
         Verdict::Holds if outcome.requests.sent == 0 => {
-            "Nobody sent a request, so none could be lost. Say who calls an app, and how often: \
+            "The scenario sends no requests, so this run cannot detect request loss. Add traffic under \
              [app.NAME.traffic.users] with `from` and `rps`."
                 .to_owned()
         }
         Verdict::Holds if outcome.etcd.as_ref().is_some_and(|etcd| etcd.min_margin <= 0) => {
-            "It held without a fault. With one master away etcd has no spare member: one fault in that time would \
-             break its quorum. Five members have a spare."
+            "The upgrade passed, but at times etcd had no failure tolerance: losing one more member would have \
+             broken quorum. With five members, etcd tolerates a failure while one control-plane node is being \
+             upgraded."
                 .to_owned()
         }
         Verdict::Holds => {
-            "It held with this seed. `rollproof prove` asks many seeds, and every single fault at every moment."
+            "The upgrade passed with this seed. Run `rollproof prove` to test many seeds and to inject single faults \
+             throughout the upgrade."
                 .to_owned()
         }
     }
@@ -182,7 +206,7 @@ mod tests {
     #[test]
     fn refused_requests_lead_to_a_longer_pre_stop_and_name_the_app() {
         let hints = hints(&sample::refuted());
-        assert!(hints[0].starts_with("refused: `web`") && hints[0].contains("pre_stop longer"), "{hints:?}");
+        assert!(hints[0].starts_with("refused: `web`") && hints[0].contains("(pre_stop) longer"), "{hints:?}");
         assert!(hints[1].starts_with("reset: `web`"), "{hints:?}");
         assert_eq!(hints.len(), 2);
     }
@@ -190,7 +214,16 @@ mod tests {
     #[test]
     fn a_spent_budget_leads_to_one_replica_more() {
         let hints = hints(&sample::stalled());
-        assert!(hints[0].contains("one replica more"), "{hints:?}");
+        assert!(hints[0].contains("add a replica"), "{hints:?}");
+    }
+
+    #[test]
+    fn the_pdb_hint_covers_a_pending_replacement_pod() {
+        let mut outcome = sample::stalled();
+        outcome.upgrade.blocker =
+            Some("PodDisruptionBudget db blocks eviction of pod db-0, because pod db-1 is Pending".to_owned());
+        let hints = hints(&outcome);
+        assert!(hints[0].contains("Pending or not Ready, fix that first"), "{hints:?}");
     }
 
     #[test]
@@ -204,6 +237,6 @@ mod tests {
 
     #[test]
     fn a_plan_that_holds_without_spare_member_is_told_so() {
-        assert!(hints(&sample::holds())[0].contains("no spare member"));
+        assert!(hints(&sample::holds())[0].contains("no failure tolerance"));
     }
 }

@@ -17,7 +17,7 @@ const DECIMALS: usize = 6;
 pub fn render<T: Serialize>(found: &T) -> String {
     let mut bytes = Vec::new();
     let mut serializer = Serializer::with_formatter(&mut bytes, Rounding::default());
-    found.serialize(&mut serializer).expect("what is found has string keys only, and a vector takes every byte");
+    found.serialize(&mut serializer).expect("results have only string keys, and writing to memory cannot fail");
     bytes.push(b'\n');
     String::from_utf8(bytes).expect("serde_json writes UTF-8")
 }

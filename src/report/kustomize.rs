@@ -60,9 +60,9 @@ fn text(value: &Value) -> String {
 }
 
 fn component(patches: &[(String, String)], budgets: &[(String, String)], by_hand: &[&Needed]) -> String {
-    let mut text = String::from("# Name this folder under `components` of your kustomization.\n");
+    let mut text = String::from("# Add this folder to `components` in your kustomization.yaml.\n");
     for change in by_hand {
-        let _ = writeln!(text, "# By hand: {} = {} ({})", change.path, change.value, change.about);
+        let _ = writeln!(text, "# Apply manually: {} = {} ({})", change.path, change.value, change.about);
     }
     let names = |files: &[(String, String)]| files.iter().map(|(name, _)| name.clone()).collect::<Vec<String>>();
     let patches: Vec<Value> = names(patches).into_iter().map(|name| json!({ "path": name })).collect();

@@ -14,7 +14,7 @@ pub fn list(look: impl Into<Look>) -> String {
         page.line(&format!("{:>4}  {:<48} {:<15} {:>7}", place + 1, lab.title, lab.chapter, lab.minutes));
     }
     page.gap();
-    page.line("Begin with `rollproof lab start 1 lab-1`.");
+    page.line("Start the first lab with `rollproof lab start 1 lab-1`.");
     page.finish()
 }
 
@@ -27,15 +27,18 @@ pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, look: impl 
         page.line(line);
     }
     page.gap();
-    page.line(&format!("In the book: chapter 18, {}. Time: {} minutes. On a real cluster:", lab.chapter, lab.minutes));
+    page.line(&format!(
+        "Book reference: chapter 18, {}. Estimated time: {} minutes. To try this on a real cluster:",
+        lab.chapter, lab.minutes
+    ));
     page.gap();
     for line in lab.real.lines() {
         page.line(&format!("    {line}"));
     }
     let folder = escaped(folder);
     page.gap();
-    page.paragraph("", &format!("Edit {folder}/{file}, then: rollproof lab check {folder}"));
-    page.paragraph("", &format!("Stuck? rollproof lab hint {folder}"));
+    page.paragraph("", &format!("Edit {folder}/{file}, then run: rollproof lab check {folder}"));
+    page.paragraph("", &format!("For a hint, run: rollproof lab hint {folder}"));
     page.finish()
 }
 
@@ -52,13 +55,18 @@ pub fn checked((number, lab): (usize, &Lab), checked: &Checked, folder: &str, lo
     match checked {
         Checked::Passed => page.toned(Tone::Good, &format!("✓ lab {number} passes: "), lab.title),
         Checked::Changed(paths) => {
-            page.toned(Tone::Bad, &format!("✗ lab {number}: "), "these keys must stay as they were");
+            page.toned(
+                Tone::Bad,
+                &format!("✗ lab {number}: "),
+                "this lab does not allow changes to these keys; restore them",
+            );
             paths.iter().for_each(|path| page.paragraph("    ", path));
-            let open = if lab.open.is_empty() { "nothing of the plan".to_owned() } else { lab.open.join(", ") };
+            let open =
+                if lab.open.is_empty() { "no scenario keys in this lab".to_owned() } else { lab.open.join(", ") };
             page.paragraph("  ", &format!("You may change: {open}."));
         }
         Checked::Unanswered(questions) => {
-            page.toned(Tone::Bad, &format!("✗ lab {number}: "), "not answered yet, or not so");
+            page.toned(Tone::Bad, &format!("✗ lab {number}: "), "these answers are missing or incorrect");
             for question in questions {
                 page.paragraph("    ", &format!("{}: {}", question.key, question.asks));
             }
@@ -72,7 +80,7 @@ pub fn checked((number, lab): (usize, &Lab), checked: &Checked, folder: &str, lo
         }
     }
     if !matches!(checked, Checked::Passed) {
-        page.paragraph("  ", &format!("A hint: rollproof lab hint {}", escaped(folder)));
+        page.paragraph("  ", &format!("For a hint, run: rollproof lab hint {}", escaped(folder)));
     }
     page.finish()
 }
@@ -92,8 +100,8 @@ pub fn answers(tried: &[((usize, &Lab), bool)], look: impl Into<Look>) -> String
             page.line(&format!("    {} = \"{}\"", question.key, question.answer));
         }
         match passes {
-            true => page.toned(Tone::Good, "  ✓ ", "passes, tried now"),
-            false => page.toned(Tone::Bad, "  ✗ ", "does not pass: this is a bug of ours"),
+            true => page.toned(Tone::Good, "  ✓ ", "this solution was just checked and passes"),
+            false => page.toned(Tone::Bad, "  ✗ ", "this solution fails its check; this is a bug in rollproof"),
         }
         page.paragraph("  ", lab.why);
     }

@@ -19,7 +19,10 @@ const LOSS_BAR: u64 = 14;
 pub(super) fn section(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     if requests.lost == 0 && requests.exposed_s <= 0.0 {
-        page.heading("REQUESTS", &format!("{} sent, none lost, no exposure", count(requests.sent)));
+        page.heading(
+            "REQUESTS",
+            &format!("{} sent, none lost, never at risk of dropping requests", count(requests.sent)),
+        );
         others(page, outcome);
         return;
     }
@@ -33,11 +36,8 @@ pub(super) fn section(page: &mut Page, outcome: &Outcome) {
     }
     let (exposed, outage) = (length(requests.exposed_s), length(requests.longest_outage_s));
     let average = expected(requests.expected_lost);
-    page.paragraph(
-        "  ",
-        &format!("requests could be lost for {exposed}, {average} on average; longest outage {outage}"),
-    );
-    shares(page, "by app", &requests.by_app);
+    page.paragraph("  ", &format!("at risk for {exposed}; expected loss {average} requests; longest outage {outage}"));
+    shares(page, "by workload", &requests.by_app);
     if requests.by_client.len() > 1 {
         shares(page, "by client", &requests.by_client);
     }
@@ -46,18 +46,7 @@ pub(super) fn section(page: &mut Page, outcome: &Outcome) {
 
 /// What happened to a request that was lost so; nothing for a way that this version does not know.
 fn in_words(cause: &str) -> &'static str {
-    let Some(loss) = Loss::ALL.into_iter().find(|loss| loss.name() == cause) else { return "" };
-    match loss {
-        Loss::Refused => "its pod listened no more",
-        Loss::Reset => "its pod exited meanwhile",
-        Loss::BlackHole => "it went to a pod that was gone",
-        Loss::NoEndpoint => "no pod was ready",
-        Loss::Overload => "the pods left had no room",
-        Loss::StreamDropped => "its long stream was cut",
-        Loss::NoTarget => "the balancer had no target",
-        Loss::Dns => "the name was not resolved",
-        Loss::ServerError => "its pod answered with an error",
-    }
+    Loss::ALL.into_iter().find(|loss| loss.name() == cause).map_or("", Loss::meaning)
 }
 
 /// The causes, the costliest first; those that cost nothing are left out.
@@ -77,12 +66,12 @@ fn shares(page: &mut Page, head: &str, shares: &BTreeMap<String, Share>) {
         let before = if index == 0 { head } else { "" };
         let (lost, sent) = (count(share.lost), count(share.sent));
         page.line(&format!(
-            "  {before:<9}  {} {lost:>9} of {sent:<11} exposed {}",
+            "  {before:<11}  {} {lost:>9} of {sent:<11} at risk {}",
             padded(name, 20),
             length(share.exposed_s)
         ));
     }
-    page.more("             ", hit.len().saturating_sub(SHARES), "");
+    page.more("               ", hit.len().saturating_sub(SHARES), "");
 }
 
 /// What was neither answered nor lost, and how long answers took.
@@ -91,7 +80,7 @@ fn others(page: &mut Page, outcome: &Outcome) {
     let latency = requests.latency_s;
     if requests.ok > 0 {
         page.line(&format!(
-            "  answered within {} (half), {} (99%), {} (all)",
+            "  latency: p50 {}, p99 {}, max {}",
             length(latency.p50),
             length(latency.p99),
             length(latency.max)
@@ -99,7 +88,7 @@ fn others(page: &mut Page, outcome: &Outcome) {
     }
     if requests.abandoned > 0 || requests.in_flight > 0 {
         page.line(&format!(
-            "  given up by their clients {}, under way at the end {}",
+            "  cancelled by clients: {}; in flight when the run ended: {}",
             count(requests.abandoned),
             count(requests.in_flight)
         ));

@@ -49,21 +49,22 @@ fn page(found: &Comparison) -> Canvas {
     let mut canvas = Canvas::new(WIDTH, height.max(TOP + BOTTOM));
     let first = found.rows.first().map_or("", |row| row.name.as_str());
     let percent = found.confidence * 100.0;
-    let title = format!("{}: plans against {first} on the same {} seeds", found.scenario.name, found.seeds);
+    let title =
+        format!("{}: upgrade plans compared with {first} on the same {} seeds", found.scenario.name, found.seeds);
     canvas.bold((28, 30), &cut_to(&title, WIDTH - 56, 22, true), 22, TEXT, Side::Start);
     let items = vec![
-        Item::new(Swatch::Bar, BLUE, format!("where the median difference lies ({percent} %)")),
-        Item::new(Swatch::Bar, VERMILLION, "and on seeds that refute only this plan"),
+        Item::new(Swatch::Bar, BLUE, format!("median difference, {percent}% confidence interval")),
+        Item::new(Swatch::Bar, VERMILLION, "same, for a plan that fails on seeds where the top-ranked plan passes"),
     ];
     legend::draw(&mut canvas, (28, 50), WIDTH - 28, &[("", items)]);
-    panel(&mut canvas, found, PANELS[0], "longer by", |pair| pair.seconds);
-    panel(&mut canvas, found, PANELS[1], "users exposed for longer by", |pair| pair.exposed_s);
+    panel(&mut canvas, found, PANELS[0], "difference in upgrade duration", |pair| pair.seconds);
+    panel(&mut canvas, found, PANELS[1], "difference in time at risk of dropping requests", |pair| pair.exposed_s);
     let names: Vec<&str> = found.pairs.iter().map(|pair| pair.second.as_str()).collect();
     let labels = Labels::of(&names, |name| text_width(name, LABEL, false) <= NAME);
     for (place, (pair, name)) in found.pairs.iter().zip(labels.own).enumerate() {
         let y = middle(place);
         canvas.text((PANELS[0].0 - 14, y - 7), &cut_to(name, NAME, LABEL, false), LABEL, TEXT, Side::End);
-        let only = format!("refuted alone by {} of {}", pair.only.1, found.seeds);
+        let only = format!("worse on {} of {} seeds", pair.only.1, found.seeds);
         canvas.text((PANELS[0].0 - 14, y + 9), &only, NOTE, SOFT, Side::End);
     }
     canvas

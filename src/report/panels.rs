@@ -104,7 +104,7 @@ pub(super) fn etcd(canvas: &mut Canvas, axis: &Axis, place: Place, steps: &Steps
     let low = steps.iter().map(|&(_, margin)| margin).min().unwrap_or_default().min(-1);
     let high = steps.iter().map(|&(_, margin)| margin).max().unwrap_or_default().max(1);
     let y = |margin: i64| place.bottom() - (i64::from(place.height) * (margin - low) / (high - low)) as i32;
-    labels(canvas, axis, place, "etcd members to spare", &etcd_note(axis, steps));
+    labels(canvas, axis, place, "etcd failure tolerance", &etcd_note(axis, steps));
     for (stretch, margin) in axis.pieces(steps) {
         let Some((x, w)) = axis.stretch(stretch, if margin > 0 { 1 } else { NARROWEST }) else { continue };
         match margin {
@@ -135,9 +135,9 @@ fn etcd_note(axis: &Axis, steps: &Steps<i64>) -> String {
     if broken > 0.0 {
         format!("no quorum for {}", length(broken))
     } else if bare > 0.0 {
-        format!("none for {}", length(bare))
+        format!("zero for {}", length(bare))
     } else {
-        "always some".to_owned()
+        "always at least 1".to_owned()
     }
 }
 
@@ -150,7 +150,7 @@ pub(super) fn api(canvas: &mut Canvas, axis: &Axis, place: Place, steps: &Steps<
         (false, true) => format!("unavailable for {}", length(gone)),
         (false, false) => "always available".to_owned(),
     };
-    labels(canvas, axis, place, "API", &note);
+    labels(canvas, axis, place, "API server", &note);
     let mut ordered = pieces;
     // What is worse is drawn later, so that a short outage is not painted over.
     ordered.sort_by_key(|&(_, api)| api);
@@ -179,7 +179,7 @@ pub(super) fn clients(canvas: &mut Canvas, axis: &Axis, place: Place, kinds: &[C
         let pieces = axis.pieces(&kind.steps);
         let inside = |(from, to): (f64, f64)| (to - from.max(axis.from)).max(0.0);
         let cut = pieces.iter().filter(|(_, is)| is.served < is.all).map(|(stretch, _)| inside(*stretch)).sum::<f64>();
-        let note = if cut > 0.0 { format!("some cut off {}", length(cut)) } else { "all served".to_owned() };
+        let note = if cut > 0.0 { format!("API gaps {}", length(cut)) } else { "connected".to_owned() };
         let words = super::canvas::cut_to(&format!("{}: {note}", kind.name), axis.left - 14, NOTE, false);
         canvas.text((axis.left - 6, top + height / 2), &words, NOTE, SOFT, Side::End);
         canvas.fill(axis.left, top, axis.width(), height, GREEN.at(40));
@@ -194,7 +194,7 @@ pub(super) fn clients(canvas: &mut Canvas, axis: &Axis, place: Place, kinds: &[C
 
 /// One app's ready pods over time.
 pub(super) fn ready(canvas: &mut Canvas, axis: &Axis, place: Place, app: &Ready) {
-    let note = format!("fewest {} of {}", app.fewest, app.most);
+    let note = format!("minimum {} of {}", app.fewest, app.most);
     labels(canvas, axis, place, &format!("{}: ready pods", app.app), &note);
     let most = app.most.max(1);
     let y = |pods: i64| place.bottom() - (i64::from(place.height - 3) * pods / most) as i32;
@@ -234,8 +234,8 @@ pub(super) fn requests(canvas: &mut Canvas, axis: &Axis, place: Place, asked: &A
     let total: u64 = marks.iter().map(|mark| mark.count).sum();
     let time: f64 = exposed.iter().map(|(from, to)| to - from).sum();
     let lost = if total == 0 { "none lost".to_owned() } else { format!("{} lost", count(total)) };
-    let note = if time > 0.0 { format!("{lost}, exposed {}", length(time)) } else { lost };
-    labels(canvas, axis, place, "requests a second", &note);
+    let note = if time > 0.0 { format!("{lost}, at risk {}", length(time)) } else { lost };
+    labels(canvas, axis, place, "requests per second", &note);
     let bins = binned(axis, marks);
     let second = f64::from(axis.width()) / (axis.to - axis.from) / f64::from(BIN);
     let lost_most = bins.iter().map(|bin| bin.iter().sum::<f64>() * second).fold(0.0, f64::max);
@@ -264,7 +264,7 @@ pub(super) fn requests(canvas: &mut Canvas, axis: &Axis, place: Place, asked: &A
     }
     canvas.line((axis.left, bars.bottom()), (axis.right, bars.bottom()), RULE);
     if total == 0 {
-        let words = if time > 0.0 { "none lost, though some could have been" } else { "none lost" };
+        let words = if time > 0.0 { "no requests lost, but some were at risk" } else { "no requests lost" };
         canvas.text(((axis.left + axis.right) / 2, bars.middle()), words, LABEL, SOFT, Side::Middle);
         return;
     }

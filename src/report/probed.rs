@@ -14,7 +14,7 @@ pub(super) fn section(page: &mut Page, outcome: &Outcome) {
     if outcome.probes.is_empty() {
         return;
     }
-    page.heading("PROBES", &counted(outcome.probes.len() as u64, "measuring client"));
+    page.heading("PROBES", &counted(outcome.probes.len() as u64, "synthetic probe"));
     for (name, targets) in &outcome.probes {
         for (target, figures) in targets.iter().take(TARGETS) {
             page.paragraph("  ", &line(&format!("{} to {}", escaped(name), escaped(target)), figures));
@@ -27,11 +27,11 @@ fn line(head: &str, figures: &ProbeFigures) -> String {
     let mut said = format!("{head}: {} sent, {} failed", count(figures.sent), count(figures.failed));
     if let Some([first, last]) = figures.failed_sent_s {
         let after = length(figures.fail_after_s);
-        said.push_str(&format!(" (sent from {first:.3} s to {last:.3} s, after up to {after})"));
+        said.push_str(&format!(" (sent between {first:.3} s and {last:.3} s, each failing within {after})"));
     }
     said.push_str(&format!(", {} slow", count(figures.slow)));
     if let Some([gap, since]) = figures.longest_ok_gap_s {
-        said.push_str(&format!(", longest gap {gap:.3} s from {since:.3} s"));
+        said.push_str(&format!(", longest gap between successes {gap:.3} s (starting at {since:.3} s)"));
     }
     said
 }
@@ -60,8 +60,9 @@ mod tests {
         let targets = BTreeMap::from([("master-1".to_owned(), figures)]);
         outcome.probes = BTreeMap::from([("puts".to_owned(), targets)]);
         let page = render(&outcome, None, &Style::default());
-        let section = "PROBES  1 measuring client\n  puts to master-1: 150 sent, 52 failed";
+        let section = "PROBES  1 synthetic probe\n  puts to master-1: 150 sent, 52 failed";
         assert!(page.contains(section), "{page}");
-        assert!(page.contains("longest gap 1.150 s from 19.999 s"), "{page}");
+        let unwrapped = page.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(unwrapped.contains("longest gap between successes 1.150 s (starting at 19.999 s)"), "{page}");
     }
 }

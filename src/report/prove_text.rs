@@ -52,21 +52,23 @@ fn next(proof: &Proof) -> Vec<String> {
     }
     let next = match (proof.verdict, &proof.counterexample) {
         (Verdict::Refuted, Some(found)) if found.faults > 0 => {
-            "Take away what the chain above begins with, or accept it: [objective.faults.1] says what one fault may cost. \
-             The command at the end replays it."
+            "Make the cluster tolerate the fault shown above, or accept the impact: [objective.faults.1] sets how \
+             much harm one fault may cause. The command at the end reproduces this failure."
         }
-        (Verdict::Refuted, _) => "See CHECKS below: the scenario itself shows what is wrong.",
+        (Verdict::Refuted, _) => "See CHECKS below for the problems found in the scenario itself.",
         (Verdict::Undecided, _) => {
-            "Ask for what is missing above: more --seeds, a longer --time-budget, or a wider --bound."
+            "To reach a verdict, run again with more --seeds, a longer --time-budget or a higher --bound."
         }
         (Verdict::Holds, _) if proof.checks.iter().any(|look| look.rule == NO_CLIENTS) => {
-            "Nobody sends requests here, so none can be lost: say who calls an app, as CHECKS below shows."
+            "The scenario sends no requests, so request loss was not tested. Add traffic to a workload as described \
+             under CHECKS below."
         }
         (Verdict::Holds, _) if proof.scope.faults == 0 => {
-            "It holds without a fault; --faults 1 asks for every single one."
+            "The upgrade holds without faults. Run again with --faults 1 to test it against single faults."
         }
         (Verdict::Holds, _) => {
-            "Keep it so: --baseline FILE --update-baseline, and CI tells when a change makes it worse."
+            "To catch regressions in CI, save this result with --baseline FILE --update-baseline, then run with \
+             --baseline FILE."
         }
     };
     vec![next.to_owned()]
@@ -88,26 +90,26 @@ fn verdict(page: &mut Page, proof: &Proof) {
 fn scope(proof: &Proof) -> String {
     let scope = &proof.scope;
     let laws = match &scope.laws {
-        Some(laws) => format!("laws {}", laws.join(", ")),
-        None => "all laws of the objectives".to_owned(),
+        Some(laws) => format!("invariants: {}", laws.join(", ")),
+        None => "all invariants in the objectives".to_owned(),
     };
     let faults = match scope.faults {
-        0 => "no fault".to_owned(),
-        n => format!("up to {} at once of {}", counted(u64::from(n), "fault"), scope.kinds.join(", ")),
+        0 => "no faults injected".to_owned(),
+        n => format!("up to {} per run, chosen from {}", counted(u64::from(n), "fault"), scope.kinds.join(", ")),
     };
     let without = match scope.without_target.is_empty() || scope.faults == 0 {
         true => String::new(),
-        false => format!(" (no target here for {})", scope.without_target.join(", ")),
+        false => format!(" (this cluster has no target for {})", scope.without_target.join(", ")),
     };
     format!(
-        "{faults}{without}; {laws}; enumerated under the draws of seed {}, sampled from seed 1 on; model {}",
+        "{faults}{without}; {laws}; enumerated faults use seed {}, random sampling starts at seed 1; model version {}",
         scope.enumerated_seed, proof.model_version
     )
 }
 
 fn why(page: &mut Page, found: &Counterexample) {
     let own = &found.plans_own;
-    page.heading("WHY", &format!("in this plan, with seed {}", own.seed));
+    page.heading("WHY", &format!("failure in the original scenario, seed {}", own.seed));
     for fault in &own.faults {
         page.paragraph("  fault: ", fault);
     }
@@ -117,14 +119,14 @@ fn why(page: &mut Page, found: &Counterexample) {
 }
 
 fn smaller(page: &mut Page, found: &Counterexample) {
-    let how = if found.tries == 0 { "as it was found" } else { "the same, smaller" };
-    page.heading("COUNTEREXAMPLE", &format!("{how}: breaks {} at {}", found.law, instant(found.at_s)));
+    let how = if found.tries == 0 { "not minimized" } else { "minimized scenario" };
+    page.heading("COUNTEREXAMPLE", &format!("{how}: violates {} at {}", found.law, instant(found.at_s)));
     match found.shrunk.len() {
         0 if found.tries == 0 => {}
-        0 => page.paragraph("  ", "nothing could be made smaller"),
-        _ => page.paragraph("  smaller: ", &found.shrunk.join("; ")),
+        0 => page.paragraph("  ", "the scenario could not be reduced any further"),
+        _ => page.paragraph("  reduced: ", &found.shrunk.join("; ")),
     }
-    page.paragraph("  it says: ", &found.message);
+    page.paragraph("  violation: ", &found.message);
     page.gap();
     let from = found.transcript.len().saturating_sub(TRANSCRIPT);
     for line in &found.transcript[from..] {
@@ -136,7 +138,7 @@ fn checks(page: &mut Page, proof: &Proof) {
     if proof.checks.is_empty() {
         return;
     }
-    page.heading("CHECKS", "what the scenario shows without a run; only runs judge");
+    page.heading("CHECKS", "static checks of the scenario; they do not affect the verdict");
     findings_text::lines(page, &proof.checks);
 }
 
@@ -151,64 +153,64 @@ fn search(page: &mut Page, proof: &Proof) {
         page.paragraph(&format!("  {faults:<9} "), &told(stage, proof));
         let tally = &stage.tally;
         for (kinds, counts) in tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).take(KINDS) {
-            let of = format!("{} of {} with {kinds} refute", count(counts.refuted), count(counts.runs));
+            let of = format!("{} of {} runs with {kinds} failed", count(counts.refuted), count(counts.runs));
             page.paragraph("            - ", &of);
         }
         let left = tally.by_kind.values().filter(|counts| counts.refuted > 0).count().saturating_sub(KINDS);
-        page.more("            ", left, " kinds refute");
+        page.more("            ", left, " fault kinds with failing runs");
     }
 }
 
 fn told(stage: &Stage, proof: &Proof) -> String {
     let tally = &stage.tally;
     let refuted = match tally.refuted {
-        0 => "none refutes".to_owned(),
-        1 => "1 refutes".to_owned(),
-        n => format!("{} refute", count(n)),
+        0 => "none failed".to_owned(),
+        1 => "1 failed".to_owned(),
+        n => format!("{} failed", count(n)),
     };
     match (stage.method, stage.firsts) {
         (Method::Sampled, _) => {
             let confidence = proof.scope.confidence * 100.0;
             let decided = match stage.decision {
-                Some("below") => format!("the rate of failure lies below {}", proof.scope.bound),
-                Some(_) => format!("the rate of failure lies above {}", proof.scope.bound),
+                Some("below") => format!("the failure rate is below {}", proof.scope.bound),
+                Some(_) => format!("the failure rate is above {}", proof.scope.bound),
                 // One failing run is the answer; a rate is asked for by faults an hour.
-                None if tally.refuted > 0 => "that refutes the plan, and how often it fails was not asked".to_owned(),
-                None => format!("too few to say whether the rate lies below {}", proof.scope.bound),
+                None if tally.refuted > 0 => {
+                    "the upgrade plan is refuted; its failure rate was not estimated".to_owned()
+                }
+                None => format!("too few seeds to show that the failure rate is below {}", proof.scope.bound),
             };
-            let drawn = if stage.faults == 0 { "" } else { " with faults at random moments" };
+            let drawn = if stage.faults == 0 { "" } else { " with faults injected at random times" };
             let runs = counted(tally.runs, "seed");
             match (stage.decision, tally.refuted) {
                 (None, 1..) => format!("{runs}{drawn}, {refuted}: {decided}"),
-                _ => format!("{runs}{drawn}, {refuted}: {decided}, with {confidence} % at any moment of looking"),
+                _ => format!("{runs}{drawn}, {refuted}: {decided}, at {confidence}% confidence (sequential test)"),
             }
         }
         (Method::Enumerated, None) => {
-            let moments = counted(stage.moments.unwrap_or_default(), "moment");
-            let aimed = counted(stage.aimed, "pair");
-            let every = if stage.every > 1 { format!(", each {}th moment", stage.every) } else { String::new() };
+            let moments = counted(stage.moments.unwrap_or_default(), "injection time");
+            let aimed = counted(stage.aimed, "fault/target pair");
+            let every =
+                if stage.every > 1 { format!(", testing 1 in {} injection times", stage.every) } else { String::new() };
             let before = count(stage.placements_before.unwrap_or_default());
-            let whole = if stage.complete { "" } else { ", cut short" };
+            let whole = if stage.complete { "" } else { " (search incomplete)" };
             let run = match stage.alike {
-                None => format!("{} run to the end{whole}", count(tally.runs)),
+                None => format!("{} simulated to the end{whole}", count(tally.runs)),
                 Some(alike) => {
                     let stands = match alike.left_out {
                         0 => String::new(),
-                        more => format!(", which stand for {} alike ones", count(more)),
+                        more => format!(", representing {} more equivalent ones", count(more)),
                     };
                     format!(
-                        "{} run{whole}{stands}, {} of them until the fault was over and the rest to the end, {} at random \
-                         among these",
+                        "{} simulated{whole}{stands}: {} until the cluster recovered and the rest to the end, \
+                         including a random sample of {} as a cross-check",
                         count(tally.runs),
                         count(tally.followed),
                         count(alike.checked)
                     )
                 }
             };
-            format!(
-                "{moments} x {aimed} of kind and target = {before} placements{every}; {run}, {refuted}{}",
-                sample(proof)
-            )
+            format!("{moments} x {aimed} = {before} injection points{every}; {run}; {refuted}{}", sample(proof))
         }
         (Method::Enumerated, Some(firsts)) => pairs_told(stage, proof, firsts, &refuted),
     }
@@ -220,17 +222,21 @@ fn sample(proof: &Proof) -> String {
     let mut told = match (found.both_ways, found.refuted_to_the_end, found.refuted_until_over) {
         (0, ..) => String::new(),
         (runs, whole, followed) if whole == followed => {
-            format!("; of {runs} that were run both ways as many refute either way ({whole})")
+            format!(
+                "; in the cross-check of {runs} runs, full and shortened runs found the same number of failures \
+                 ({whole})"
+            )
         }
         (runs, whole, followed) => format!(
-            "; of {runs} that were run both ways {whole} refute to the end, but {followed} until the fault was over"
+            "; in the cross-check of {runs} runs, {whole} failed when run to the end, but {followed} when stopped at \
+             recovery"
         ),
     };
     if !found.missed_kinds.is_empty() {
-        told += &format!("; only those at random refute with {}", found.missed_kinds.join(", "));
+        told += &format!("; only the random sample found failures with {}", found.missed_kinds.join(", "));
     }
     let missed = !found.missed_kinds.is_empty() || found.refuted_to_the_end > found.refuted_until_over;
-    told + if missed { ": --all may find more" } else { "" }
+    told + if missed { "; --all may find more failures" } else { "" }
 }
 
 /// What was found with pairs of faults, of so many first ones.
@@ -238,22 +244,24 @@ fn pairs_told(stage: &Stage, proof: &Proof, firsts: u64, refuted: &str) -> Strin
     let tally = &stage.tally;
     let before = count(stage.placements_before.unwrap_or_default());
     let all = count(stage.moments.unwrap_or_default() * stage.aimed);
-    let alike = if proof.scope.every_placement { "" } else { "; of alike faults one is run" };
+    let alike = if proof.scope.every_placement { "" } else { "; equivalent faults are simulated once" };
     let end = match (stage.complete, tally.refuted) {
-        (_, 1..) => ", up to the first batch that refutes",
-        (false, _) => ", cut short",
+        (_, 1..) => ", stopping after the first batch with a failure",
+        (false, _) => " (search incomplete)",
         (true, _) => "",
     };
     let followed = match tally.followed {
         0 => String::new(),
         many => format!(
-            ", {} of them until both faults were over and the rest to the end, some at random among these",
+            ", {} of them until the cluster recovered from both faults and the rest to the end, including a random \
+             sample",
             count(many)
         ),
     };
     format!(
-        "starts of phases, kinds of the core: {all} x {all} placements, {before} ordered pairs; in order of time, \
-         each once: {} run from {} of {all} first faults{followed}{end}{alike}; {refuted}",
+        "core fault kinds, injected at the start of each phase: {all} x {all} injection points, {before} ordered \
+         pairs; {} pairs simulated (each once, in time order), covering {} of {all} first \
+         faults{followed}{end}{alike}; {refuted}",
         count(tally.runs),
         count(firsts)
     )
@@ -262,30 +270,30 @@ fn pairs_told(stage: &Stage, proof: &Proof, firsts: u64, refuted: &str) -> Strin
 /// How likely a run is to fail, by number of faults.
 fn weighed(page: &mut Page, proof: &Proof) {
     let Some(weighed) = &proof.weighed else { return };
-    let percent = |share: f64| format!("{:.3} %", share * 100.0);
+    let percent = |share: f64| format!("{:.3}%", share * 100.0);
     let between = |[low, high]: [f64; 2]| format!("{} to {}", percent(low), percent(high));
-    page.heading("WEIGHED", &format!("{} of the runs fail", between(weighed.fails)));
+    page.heading("FAILURE PROBABILITY", &format!("{} of upgrades fail", between(weighed.fails)));
     let (rate, hours, confidence) = (weighed.faults_per_hour, weighed.hours, proof.scope.confidence * 100.0);
-    let rate = format!("{rate} faults an hour over {hours:.2} h, each kind alike, at random moments");
-    page.paragraph("  ", &format!("with {rate}; all of it with {confidence} %:"));
+    let rate = format!("{rate} faults per hour over {hours:.2} h, at random times, all kinds equally likely");
+    page.paragraph("  ", &format!("assuming {rate}; {confidence}% confidence for all values together:"));
     for part in &weighed.parts {
         let faults = match part.faults {
             0 => "no fault".to_owned(),
             n => counted(u64::from(n), "fault"),
         };
-        page.line(&format!("  {faults:<9} {:>9} of runs, of which fail {}", percent(part.chance), between(part.fails)));
+        page.line(&format!("  {faults:<9} {:>9} of runs, of which {} fail", percent(part.chance), between(part.fails)));
     }
-    page.line(&format!("  more      {:>9} of runs, taken to fail", percent(weighed.more)));
+    page.line(&format!("  more      {:>9} of runs, assumed to fail", percent(weighed.more)));
 }
 
 fn objectives(page: &mut Page, proof: &Proof) {
-    page.heading("HELD TO", "");
+    page.heading("OBJECTIVES", "");
     for held in &proof.objectives {
         let faults = match held.faults {
             0 => "no fault".to_owned(),
             n => counted(u64::from(n), "fault"),
         };
-        let own = if held.own { "" } else { " (default for faults)" };
+        let own = if held.own { "" } else { " (default objective for runs with faults)" };
         page.paragraph(&format!("  {faults:<9} "), &format!("{}{own}", held.says.join("; ")));
     }
 }
@@ -295,11 +303,12 @@ fn quiet_day(page: &mut Page, proof: &Proof) {
     if proof.quiet_day.is_empty() {
         return;
     }
-    page.heading("ORDINARY DAY", "longest exposure by the same faults at rest, and in this upgrade");
+    page.heading("CONTROL RUNS", "longest time at risk per fault, without and with the upgrade");
+    page.toned(Tone::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
     let shown = proof.quiet_day.len().min(KINDS);
     for day in &proof.quiet_day[..shown] {
-        let at_rest = if day.lasts { "no end".to_owned() } else { length(day.exposed_s) };
+        let at_rest = if day.lasts { "no recovery".to_owned() } else { length(day.exposed_s) };
         page.line(&format!("  {:<32} {at_rest:>13} {:>13}", day.faults, length(day.in_upgrade_s)));
     }
-    page.more("  ", proof.quiet_day.len() - shown, " kinds");
+    page.more("  ", proof.quiet_day.len() - shown, " fault kinds");
 }

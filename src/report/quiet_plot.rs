@@ -37,11 +37,11 @@ pub fn png(proof: &Proof) -> Result<Vec<u8>, DrawError> {
 fn page(proof: &Proof) -> Canvas {
     let rows = &proof.quiet_day;
     let mut canvas = Canvas::new(WIDTH, TOP + ROW * rows.len() as i32 + 30);
-    let title = format!("{}: how long each fault exposes users, at most", proof.scenario.name);
+    let title = format!("{}: longest time at risk of dropping requests, by fault", proof.scenario.name);
     canvas.bold((28, 30), &cut_to(&title, WIDTH - 56, 22, true), 22, TEXT, Side::Start);
     let items = vec![
-        Item::new(Swatch::Bar, BLUE, "on an ordinary day"),
-        Item::new(Swatch::Bar, VERMILLION, "when it strikes in this upgrade"),
+        Item::new(Swatch::Bar, BLUE, "fault without an upgrade (control run)"),
+        Item::new(Swatch::Bar, VERMILLION, "fault during this upgrade"),
     ];
     legend::draw(&mut canvas, (28, 50), WIDTH - 28, &[("", items)]);
     let most = rows.iter().map(|day| day.exposed_s.max(day.in_upgrade_s)).fold(1.0, f64::max);
@@ -55,7 +55,7 @@ fn page(proof: &Proof) -> Canvas {
 fn row(canvas: &mut Canvas, top: i32, day: &QuietDay, most: f64) {
     let name = cut_to(&day.faults, LEFT - 50, LABEL, false);
     canvas.text((LEFT - 14, top + ROW / 2), &name, LABEL, TEXT, Side::End);
-    let at_rest = if day.lasts { (most, "no end".to_owned()) } else { (day.exposed_s, length(day.exposed_s)) };
+    let at_rest = if day.lasts { (most, "no recovery".to_owned()) } else { (day.exposed_s, length(day.exposed_s)) };
     let bars = [(at_rest, BLUE), ((day.in_upgrade_s, length(day.in_upgrade_s)), VERMILLION)];
     for (place, ((seconds, told), color)) in bars.into_iter().enumerate() {
         let y = top + 7 + place as i32 * (BAR + 3);

@@ -11,19 +11,28 @@ pub fn render(found: &RareFound, look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     let [low, high] = found.interval;
     let percent = found.confidence * 100.0;
-    let figure = format!("{:.2e} ({percent} %: {low:.2e} to {high:.2e})", found.probability);
+    let figure =
+        format!("probability {:.2e} ({percent}% confidence interval: {low:.2e} to {high:.2e})", found.probability);
     match (found.bound, found.verdict) {
         (_, Verdict::Undecided) if found.probability == 0.0 => {
-            page.toned(Tone::Doubt, "? NO FIGURE: ", "no run came to it")
+            page.toned(Tone::Doubt, "? NO ESTIMATE: ", "the event did not occur in any run")
         }
         (None, _) => page.toned(Tone::Good, "", &figure),
         (Some(bound), Verdict::Holds) => page.toned(Tone::Good, &format!("✓ BELOW {bound}: "), &figure),
         (Some(bound), Verdict::Refuted) => page.toned(Tone::Bad, &format!("✗ ABOVE {bound}: "), &figure),
-        (Some(bound), Verdict::Undecided) => page.toned(Tone::Doubt, &format!("? {bound} IS OPEN: "), &figure),
+        (Some(bound), Verdict::Undecided) => {
+            page.toned(Tone::Doubt, &format!("? UNDECIDED for bound {bound}: "), &figure)
+        }
     }
-    page.paragraph("  ", &found.of);
-    page.paragraph("  ", &format!("{}; before the plan, or the horizon, has ended", found.scenario.name));
-    page.heading("LEVELS", &format!("{}, each from its start", counted(found.replicates, "replicate")));
+    page.paragraph("  event: ", &found.of);
+    page.paragraph(
+        "  ",
+        &format!(
+            "scenario {}; counted until the upgrade ends or the simulated time limit is reached",
+            found.scenario.name
+        ),
+    );
+    page.heading("LEVELS", &format!("totals over {}", counted(found.replicates, "independent replicate")));
     for level in &found.levels {
         let share = level.reached as f64 / level.runs.max(1) as f64;
         let share = if share < 0.001 && share > 0.0 { format!("{share:.2e}") } else { format!("{share:.4}") };
@@ -33,8 +42,9 @@ pub fn render(found: &RareFound, look: impl Into<Look>) -> String {
     }
     page.paragraph(
         "  ",
-        "The runs of a level begin where those that reached the level before stood, with new luck for the faults that \
-         come by a rate. The interval is approximate: by Student's distribution over the replicates.",
+        "Multilevel splitting: the runs of each level continue from the states that reached the previous level, with \
+         new random times for rate-based faults. The confidence interval is approximate (Student's t over the \
+         replicates).",
     );
     page.finish()
 }

@@ -25,8 +25,8 @@ pub(super) fn why(page: &mut Page, outcome: &Outcome) {
     let Some(first) = first(&outcome.reasons) else { return };
     let more = match outcome.reasons.len() - 1 {
         0 => String::new(),
-        1 => "and 1 more reason below".to_owned(),
-        more => format!("and {more} more reasons below"),
+        1 => "(1 more reason under ALSO)".to_owned(),
+        more => format!("({more} more reasons under ALSO)"),
     };
     page.heading("WHY", &more);
     told(page, &outcome.reasons[first], SHORT);
@@ -60,7 +60,7 @@ fn chain(page: &mut Page, cause: &[String], (first, last): (usize, usize)) {
     for (index, line) in cause.iter().enumerate() {
         if left_out > 1 && (first..cause.len() - last).contains(&index) {
             if index == first {
-                page.more("      ", left_out, " between");
+                page.more("      ", left_out, " events");
             }
             continue;
         }

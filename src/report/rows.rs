@@ -121,7 +121,7 @@ pub(super) fn pool(canvas: &mut Canvas, axis: &Axis, place: Place, name: &str, l
         return;
     }
     let most = most.max(1.0);
-    labels(canvas, axis, below, "in a phase", &format!("at most {}", most.ceil() as u64));
+    labels(canvas, axis, below, "nodes in progress", &format!("at most {} at once", most.ceil() as u64));
     by_phase.draw(canvas, axis, below, COLUMN, most, &PHASES.map(palette::phase));
 }
 

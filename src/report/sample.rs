@@ -137,7 +137,8 @@ pub(super) fn stalled() -> Outcome {
     outcome.verdict = Verdict::Refuted;
     outcome.upgrade.result = UpgradeResult::Stalled;
     outcome.upgrade.blocked_by_pdb = true;
-    outcome.upgrade.blocker = Some("the budget of db allows no eviction of db-0 (1 of 1 healthy, 1 needed)".to_owned());
+    outcome.upgrade.blocker =
+        Some("PodDisruptionBudget db blocks eviction of pod db-0 (1 of 1 healthy, 1 needed)".to_owned());
     let text = "error when evicting pod \"db-0\" (will retry after 5s)".to_owned();
     outcome.upgrade.remarks =
         (0..30_u32).map(|n| Remark { at_s: 966.0 + 5.0 * f64::from(n), text: text.clone() }).collect();

@@ -39,7 +39,7 @@ impl Pictures {
         let sampled = proof.stages.iter().filter(|stage| stage.method == Method::Sampled);
         let name = |stage: &Stage| match stage.faults {
             0 => "no fault".to_owned(),
-            faults => format!("{} at random", counted(u64::from(faults), "fault")),
+            faults => format!("{} at random times", counted(u64::from(faults), "fault")),
         };
         Pictures::of(&proof.scenario.name, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
     }
@@ -108,11 +108,10 @@ fn finding(scenario: &str, lines: &[Line<'_>]) -> String {
         [line] => {
             let (runs, losing) = (line.sweep.runs(), line.sweep.losing());
             match line.sweep.first_lost.keys().next() {
-                None => format!("{scenario}: none of {} loses a request", counted(runs, "run")),
+                None => format!("{scenario}: no requests lost in {}", counted(runs, "run")),
                 Some(first) => {
-                    let loses = if losing == 1 { "loses" } else { "lose" };
                     format!(
-                        "{scenario}: {losing} of {} {loses} requests, the first at {}",
+                        "{scenario}: {losing} of {} lost requests; earliest loss after {}",
                         counted(runs, "run"),
                         length(*first as f64)
                     )
@@ -121,7 +120,7 @@ fn finding(scenario: &str, lines: &[Line<'_>]) -> String {
         }
         lines => {
             let sound = lines.iter().filter(|line| line.sweep.losing() == 0).count();
-            format!("{scenario}: {sound} of {} plans lose no request in any run", lines.len())
+            format!("{scenario}: {sound} of {} configurations lost no requests in any run", lines.len())
         }
     }
 }
@@ -131,7 +130,7 @@ fn axes(canvas: &mut Canvas, frame: Frame, title: &str, ticks: &[(i32, String)])
     for percent in [0, 25, 50, 75, 100] {
         let y = frame.up(f64::from(percent) / 100.0);
         canvas.line((frame.x.0, y), (frame.x.1, y), GRID);
-        canvas.text((frame.x.0 - 8, y), &format!("{percent} %"), NOTE, SOFT, Side::End);
+        canvas.text((frame.x.0 - 8, y), &format!("{percent}%"), NOTE, SOFT, Side::End);
     }
     for (x, text) in ticks {
         canvas.line((*x, frame.y.0), (*x, frame.y.1), GRID);
@@ -205,7 +204,7 @@ fn lost(canvas: &mut Canvas, lines: &[Line<'_>]) {
         power => (frame.at(f64::from(power)), super::figures::count(10_u64.saturating_pow(power - 1))),
     };
     let ticks: Vec<(i32, String)> = (0..=decades + 1).map(label).collect();
-    axes(canvas, frame, "runs that lose no more requests than", &ticks);
+    axes(canvas, frame, "share of runs that lost at most this many requests", &ticks);
     draw(canvas, lines, |line| {
         let shares = shares(line.sweep.lost.iter(), line.sweep.runs());
         way(frame, 0.0, shares.map(|(lost, share)| (frame.at(place(lost)), share)))
@@ -228,7 +227,7 @@ fn time_ticks(frame: Frame) -> Vec<(i32, String)> {
 fn lengths(canvas: &mut Canvas, lines: &[Line<'_>]) {
     let longest = lines.iter().filter_map(|line| line.sweep.seconds.keys().next_back()).max().copied();
     let frame = Frame { x: (676, 1172), y: (130, 370), most: round(longest.unwrap_or(60) as f64) };
-    axes(canvas, frame, "upgrades completed within", &time_ticks(frame));
+    axes(canvas, frame, "share of upgrades completed within this time", &time_ticks(frame));
     draw(canvas, lines, |line| {
         let shares = shares(line.sweep.seconds.iter(), line.sweep.runs());
         way(frame, 0.0, shares.map(|(at, share)| (frame.at(at), share)))
@@ -242,8 +241,8 @@ fn survival(canvas: &mut Canvas, lines: &[Line<'_>]) {
     let last = lasts.flatten().max().copied().unwrap_or(60);
     let frame = Frame { x: (84, 1172), y: (450, 690), most: round(last as f64) };
     let title = match lines {
-        [_] => "runs that have lost nothing by then, with the band in which their share lies (95 % at each moment)",
-        _ => "runs that have lost nothing by then",
+        [_] => "share of runs with no lost requests so far (shaded: pointwise 95% confidence interval)",
+        _ => "share of runs with no lost requests so far",
     };
     axes(canvas, frame, title, &time_ticks(frame));
     canvas.text((frame.x.1, frame.y.1 + 36), "time since the start of the run", NOTE, SOFT, Side::End);

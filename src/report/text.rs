@@ -92,10 +92,16 @@ fn verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     let name = &outcome.scenario.name;
     page.paragraph("  ", &format!("{name}: strategy {}{versions}, seed {}", outcome.strategy, outcome.seed));
     if !outcome.presets.is_empty() {
-        page.paragraph("  ", &format!("of its cloud, unless you say otherwise: {}", outcome.presets.join(", ")));
+        page.paragraph(
+            "  ",
+            &format!(
+                "assumed cloud provider defaults (the scenario can override them): {}",
+                outcome.presets.join(", ")
+            ),
+        );
     }
     for fault in &outcome.never_struck {
-        page.paragraph("  this fault never struck: ", fault);
+        page.paragraph("  fault never injected: ", fault);
     }
 }
 
@@ -105,8 +111,8 @@ fn upgrade(page: &mut Page, outcome: &Outcome) {
     let sum = match upgrade.result {
         UpgradeResult::Completed => format!("completed in {time}"),
         UpgradeResult::Failed => format!("failed after {time}"),
-        UpgradeResult::Stalled => format!("stalled after {time}: nothing new can happen"),
-        UpgradeResult::Horizon => format!("not at its end after {time}"),
+        UpgradeResult::Stalled => format!("stalled after {time}: no further progress is possible"),
+        UpgradeResult::Horizon => format!("still running after {time}, when the simulation limit was reached"),
     };
     page.heading("UPGRADE", &sum);
     // Where the plan is refuted, its reason stands with it.
@@ -115,9 +121,9 @@ fn upgrade(page: &mut Page, outcome: &Outcome) {
     }
     bars(page, outcome);
     for remark in upgrade.remarks.iter().take(REMARKS) {
-        page.paragraph(&format!("  {} the tool said: ", instant(remark.at_s)), &remark.text);
+        page.paragraph(&format!("  {} tool output: ", instant(remark.at_s)), &remark.text);
     }
-    page.more("  ", upgrade.remarks.len().saturating_sub(REMARKS), " remarks of the tool");
+    page.more("  ", upgrade.remarks.len().saturating_sub(REMARKS), " lines of tool output");
 }
 
 /// One line a unit, and what its letters mean.
@@ -132,7 +138,11 @@ fn bars(page: &mut Page, outcome: &Outcome) {
     let (left, right) = (clock(from), clock(to));
     let bar = bars::room(page.columns());
     let room = bar.saturating_sub(left.len());
-    page.toned(Tone::Dim, &format!("  {:<14} {:>7} {:>11}  {left}{right:>room$}", "unit", "start", "length"), "");
+    page.toned(
+        Tone::Dim,
+        &format!("  {:<14} {:>7} {:>11}  {left}{right:>room$}", "node or group", "start", "duration"),
+        "",
+    );
     let shown = |index: usize, open: bool| index < UNITS || (open && index < UNITS * 2);
     let mut left_out = 0;
     for (index, unit) in units.iter().enumerate() {
@@ -140,9 +150,12 @@ fn bars(page: &mut Page, outcome: &Outcome) {
     }
     page.more("  ", left_out, "");
     let used = |phase: &str| upgrade.steps.iter().any(|step| step.phase == phase);
-    let key: Vec<String> =
-        LETTERS.iter().filter(|(phase, _)| used(phase)).map(|(phase, letter)| format!("{letter}={phase}")).collect();
-    page.paragraph("  ", &key.join(" "));
+    let key: Vec<String> = LETTERS
+        .iter()
+        .filter(|(phase, _)| used(phase))
+        .map(|(phase, letter)| format!("{letter}={}", bars::explained(phase)))
+        .collect();
+    page.paragraph("  phases: ", &key.join(", "));
 }
 
 fn control_plane(page: &mut Page, outcome: &Outcome) {
@@ -150,17 +163,19 @@ fn control_plane(page: &mut Page, outcome: &Outcome) {
         None => page.heading("ETCD", "not observable (managed control plane)"),
         Some(etcd) if etcd.quorum_breaks > 0 => {
             let breaks = counted(etcd.quorum_breaks, "time");
-            page.heading("ETCD", &format!("quorum broken {breaks}, for {} in all", length(etcd.quorum_lost_s)));
+            page.heading("ETCD", &format!("quorum lost {breaks}, for {} in total", length(etcd.quorum_lost_s)));
         }
-        Some(etcd) if etcd.min_margin <= 0 => page.heading("ETCD", "quorum kept, at times with no member to spare"),
+        Some(etcd) if etcd.min_margin <= 0 => {
+            page.heading("ETCD", "quorum kept, but at times one more member failure would have broken it")
+        }
         Some(etcd) => {
-            let spare = counted(etcd.min_margin.unsigned_abs(), "member");
-            page.heading("ETCD", &format!("quorum kept, always with {spare} to spare"));
+            let spare = counted(etcd.min_margin.unsigned_abs(), "member failure");
+            page.heading("ETCD", &format!("quorum kept; could always tolerate {spare}"));
         }
     }
     if let Some(etcd) = &outcome.etcd {
         page.line(&format!(
-            "  fewest members up {}, elections {}, without a leader for {}",
+            "  minimum members up: {}; leader elections: {}; time without a leader: {}",
             etcd.min_members,
             etcd.leader_changes,
             length(etcd.no_leader_s)
@@ -168,11 +183,11 @@ fn control_plane(page: &mut Page, outcome: &Outcome) {
     }
     for restore in &outcome.restores {
         page.line(&format!(
-            "  put back to a snapshot {} old: {} lost, {} gone, {} back, {} to register anew",
+            "  restored from a snapshot {} old: {} lost, {} dropped, {} restored, {} must register again",
             length(restore.snapshot_age_s),
             counted(restore.lost_writes, "write"),
-            counted(restore.pods_gone, "pod"),
-            restore.pods_back,
+            counted(restore.pods_gone, "newer pod"),
+            counted(restore.pods_back, "deleted pod"),
             counted(restore.nodes_gone, "node"),
         ));
     }
@@ -181,17 +196,17 @@ fn control_plane(page: &mut Page, outcome: &Outcome) {
 
 fn api(page: &mut Page, api: &ApiFigures) {
     let (all, longest) = (length(api.unavailable_s), length(api.longest_gap_s));
-    let degraded = format!("degraded for {}: some of its requests failed", length(api.degraded_s));
+    let degraded = format!("degraded for {}: some API requests failed", length(api.degraded_s));
     match (api.unavailable_s > 0.0, api.degraded_s > 0.0) {
         (false, false) => page.heading("API", "always available"),
         (false, true) => page.heading("API", &degraded),
-        (true, _) => page.heading("API", &format!("unavailable for {all}, longest gap {longest}")),
+        (true, _) => page.heading("API", &format!("unavailable for {all} in total, longest outage {longest}")),
     }
     if api.unavailable_s > 0.0 && api.degraded_s > 0.0 {
         page.line(&format!("  {degraded}"));
     }
     if api.errors > 0 {
-        page.line(&format!("  its clients saw {}", counted(api.errors, "error")));
+        page.line(&format!("  API clients saw {}", counted(api.errors, "error")));
     }
 }
 
@@ -199,25 +214,30 @@ fn pods(page: &mut Page, outcome: &Outcome) {
     let pods = &outcome.pods;
     let most = match pods.max_moves_of_one {
         0 => String::new(),
-        n => format!(", one replica {}", counted(n, "time")),
+        1 => "; no pod moved more than once".to_owned(),
+        2 => "; one pod moved twice".to_owned(),
+        n => format!("; one pod moved {n} times"),
     };
-    page.heading("PODS", &format!("{}{most}", counted(pods.moves, "move")));
+    page.heading("PODS", &format!("{}{most}", counted(pods.moves, "pod move")));
     let mut fewest: Vec<(&String, u64)> = pods.min_ready.iter().map(|(app, &ready)| (app, ready)).collect();
     fewest.sort_by_key(|&(app, ready)| (ready, app));
     let shown: Vec<String> = fewest.iter().take(APPS).map(|(app, ready)| format!("{} {ready}", escaped(app))).collect();
     if !shown.is_empty() {
-        page.paragraph("  fewest ready: ", &shown.join(", "));
-        page.more("  ", fewest.len().saturating_sub(APPS), " apps");
+        page.paragraph("  minimum ready pods: ", &shown.join(", "));
+        page.more("  ", fewest.len().saturating_sub(APPS), " workloads");
     }
     if outcome.pdb_violations > 0 {
-        page.line(&format!("  below a budget without a fault: {}", counted(outcome.pdb_violations, "time")));
+        page.line(&format!(
+            "  PodDisruptionBudgets violated by pod deletions: {}",
+            counted(outcome.pdb_violations, "time")
+        ));
     }
     if outcome.skew_violations > 0 {
         let pairs = counted(outcome.skew_violations, "connection");
-        page.line(&format!("  against the version skew policy: {pairs}"));
+        page.line(&format!("  version skew policy violated by {pairs}"));
     }
     if outcome.cost.extra_node_hours > 0.0 {
-        page.line(&format!("  extra machines: {:.2} node hours", outcome.cost.extra_node_hours));
+        page.line(&format!("  extra capacity used: {:.2} node-hours", outcome.cost.extra_node_hours));
     }
 }
 
@@ -249,10 +269,10 @@ mod tests {
     fn a_stall_names_its_blocker_and_the_way_out() {
         let page = plain(&sample::stalled());
         assert!(page.starts_with("✗ REFUTED: the upgrade stalled\n"), "{page}");
-        assert!(page.contains("blocked by: the budget of db allows no eviction of db-0"), "{page}");
-        assert!(page.contains("one replica more"), "{page}");
-        assert!(page.contains("  16:06.000 the tool said: error when evicting pod \"db-0\""), "{page}");
-        assert!(page.contains("\n  and 27 more remarks of the tool\n"), "{page}");
+        assert!(page.contains("blocked by: PodDisruptionBudget db blocks eviction of pod db-0"), "{page}");
+        assert!(page.split_whitespace().collect::<Vec<_>>().join(" ").contains("add a replica"), "{page}");
+        assert!(page.contains("  16:06.000 tool output: error when evicting pod \"db-0\""), "{page}");
+        assert!(page.contains("\n  and 27 more lines of tool output\n"), "{page}");
     }
 
     #[test]

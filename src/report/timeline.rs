@@ -6,6 +6,7 @@
 
 use std::cmp::Reverse;
 
+use super::bars::explained;
 pub use super::canvas::DrawError;
 use super::canvas::{Canvas, Side, cut_to, text_width};
 use super::clients::{self, Clients};
@@ -198,9 +199,9 @@ fn worst_apps<'a>(apps: &'a [Ready], requests: &Requests, most: usize) -> (Vec<&
     let words = match left_out.iter().min_by_key(|app| app.fewest * 10_000 / app.most.max(1)) {
         None => String::new(),
         Some(app) => format!(
-            "and {} more {}; at worst {}% of the pods of one were ready",
+            "{} more {} not shown; lowest share of ready pods among them: {}%",
             left_out.len(),
-            if left_out.len() == 1 { "app" } else { "apps" },
+            if left_out.len() == 1 { "workload" } else { "workloads" },
             app.fewest * 100 / app.most.max(1)
         ),
     };
@@ -248,7 +249,7 @@ fn pools(lanes: &[Lane]) -> Vec<(String, Vec<&Lane>)> {
     pools.sort_by_key(|(_, members)| std::cmp::Reverse(members.len()));
     if pools.len() > POOLS {
         let rest = pools.split_off(POOLS - 1);
-        let name = format!("{} other pools", rest.len());
+        let name = format!("{} other node pools", rest.len());
         pools.push((name, rest.into_iter().flat_map(|(_, members)| members).collect()));
     }
     pools
@@ -295,12 +296,13 @@ fn draw_rows(canvas: &mut Canvas, axis: &Axis, place: Place, story: &Story) {
 
 fn legend_rows(outcome: &Outcome, trace: &Trace, story: &Story) -> Vec<(&'static str, Vec<Item>)> {
     let phases = rows::phases_used(&story.lanes);
-    let phases = phases.into_iter().map(|phase| Item::new(Swatch::Solid, palette::phase(phase), phase.name()));
+    let phases =
+        phases.into_iter().map(|phase| Item::new(Swatch::Solid, palette::phase(phase), explained(phase.name())));
     let version =
         |version: &Version| Item::new(Swatch::Solid, rows::shade(*version, &story.versions), version.to_string());
     let mut state: Vec<Item> = story.versions.iter().take(6).map(version).collect();
     if story.lanes.iter().any(|lane| !lane.unready.is_empty()) {
-        state.push(Item::new(Swatch::Bar, TEXT, "node not Ready"));
+        state.push(Item::new(Swatch::Bar, TEXT, "node NotReady"));
     }
     let api = series::api(trace);
     if api.iter().any(|&(_, api)| api == series::Api::Some) {
@@ -313,10 +315,10 @@ fn legend_rows(outcome: &Outcome, trace: &Trace, story: &Story) -> Vec<(&'static
         steps.any(|(_, is)| is.served < is.all && (is.served == 0) == all)
     };
     if cut(false) {
-        state.push(Item::new(Swatch::Solid, ORANGE, "some clients cut off from the API"));
+        state.push(Item::new(Swatch::Solid, ORANGE, "some components lost API access"));
     }
     if cut(true) {
-        state.push(Item::new(Swatch::Solid, VERMILLION, "all of a kind cut off"));
+        state.push(Item::new(Swatch::Solid, VERMILLION, "all of one kind lost API access"));
     }
     if no_api {
         state.push(Item::new(Swatch::Solid, VERMILLION, "API unavailable"));
@@ -332,7 +334,7 @@ fn legend_rows(outcome: &Outcome, trace: &Trace, story: &Story) -> Vec<(&'static
         .map(|loss| Item::new(Swatch::Solid, palette::loss(loss), format!("{} {}", loss.name(), count(lost(loss)))))
         .collect();
     if !story.exposed.is_empty() {
-        losses.push(Item::new(Swatch::Bar, VERMILLION, "a request could have been lost"));
+        losses.push(Item::new(Swatch::Bar, VERMILLION, "at risk of dropping requests"));
     }
     vec![("Phases", phases.collect()), ("State", state), ("Lost", losses)]
 }

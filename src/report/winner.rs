@@ -8,11 +8,11 @@ use crate::prove::ranking::{Difference, Figure, Tie};
 pub(super) fn winner(found: &Comparison, names: &[&str]) -> String {
     let first = names.first().copied().unwrap_or_default();
     if found.ties.is_empty() {
-        return format!("{first} is the best of {}", found.rows.len());
+        return format!("{first} is the best of {} upgrade plans", found.rows.len());
     }
     let tied = found.ties.iter().map(|tie| name(found, names, tie));
     let all: Vec<&str> = std::iter::once(first).chain(tied).collect();
-    format!("no winner of {}: {} cannot be told apart", found.rows.len(), listed(&all))
+    format!("no clear winner among {} upgrade plans: {} are statistically tied", found.rows.len(), listed(&all))
 }
 
 /// The name that a tied plan has among `names`.
@@ -25,29 +25,35 @@ fn name<'a>(found: &Comparison, names: &[&'a str], tie: &Tie) -> &'a str {
 pub(super) fn tie(found: &Comparison, names: &[&str], tie: &Tie) -> String {
     let first = names.first().copied().unwrap_or_default();
     let open = match &tie.ranked_by {
-        None => "all that ranks them is equal".to_owned(),
+        None => "all ranking criteria are equal".to_owned(),
         Some(difference) => open(difference),
     };
     let differs: Vec<String> = tie.differs.iter().filter_map(certain).collect();
     let differs = match differs.as_slice() {
-        [] => "nothing else differs beyond doubt".to_owned(),
-        some => format!("beyond doubt it {}", listed(some)),
+        [] => "no other difference is statistically significant".to_owned(),
+        some => format!("with statistical significance, it {}", listed(some)),
     };
-    format!("{} against {first}: {open}; {differs}", name(found, names, tie))
+    format!("{} compared with {first}: {open}; {differs}", name(found, names, tie))
 }
 
 /// A difference that may be luck.
 fn open(difference: &Difference) -> String {
     let figure = match difference.figure {
-        Figure::Refuted => return "more seeds refute it, but so few that it may be luck".to_owned(),
-        Figure::Completed => return "fewer upgrades complete, but so few that it may be luck".to_owned(),
-        Figure::Exposure => "exposure",
-        Figure::Length => "length",
-        Figure::ExtraNodeHours => "extra machine hours",
+        Figure::Refuted => {
+            return "it fails on more seeds, but the difference is not statistically significant".to_owned();
+        }
+        Figure::Completed => {
+            return "it completes fewer upgrades, but the difference is not statistically significant".to_owned();
+        }
+        Figure::Exposure => "time at risk",
+        Figure::Length => "duration",
+        Figure::ExtraNodeHours => "extra node-hours",
     };
     match difference.interval {
         None => format!("there are too few seeds to compare their {figure}"),
-        Some((low, high)) => format!("{figure} differs by {} to {}, which may be luck", signed(low), signed(high)),
+        Some((low, high)) => {
+            format!("the difference in {figure} ({} to {}) is not statistically significant", signed(low), signed(high))
+        }
     }
 }
 
@@ -62,10 +68,12 @@ fn certain(difference: &Difference) -> Option<String> {
         Figure::Refuted | Figure::Completed => return None,
         // Less than a figure of the page can show.
         Figure::ExtraNodeHours if most < 0.005 => return None,
-        Figure::Exposure => format!("exposes users for {times} {}", if is_more { "more" } else { "less" }),
-        Figure::Length => format!("is {} by {times}", if is_more { "longer" } else { "shorter" }),
+        Figure::Exposure => {
+            format!("spends {times} {} at risk of dropping requests", if is_more { "more" } else { "less" })
+        }
+        Figure::Length => format!("is {} by {times}", if is_more { "slower" } else { "faster" }),
         Figure::ExtraNodeHours => {
-            format!("takes {least:.2} to {most:.2} extra machine hours {}", if is_more { "more" } else { "less" })
+            format!("uses {least:.2} to {most:.2} {} extra node-hours", if is_more { "more" } else { "fewer" })
         }
     })
 }

@@ -2,7 +2,7 @@
 //
 //   node page.mjs PAGE.html SCREENSHOTS/
 //
-// Needs playwright-core (see .ci/browser) and Debian's chromium. Ends in 1 with what was not so.
+// Needs playwright-core (see .ci/browser) and Debian's chromium. Exits 1 and lists the failed checks.
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -24,8 +24,8 @@ const open = async (width, height, scheme, hash = "") => {
   const page = await context.newPage();
   page.on("console", (message) => { if (["error", "warning"].includes(message.type())) wrong.push("console: " + message.text()); });
   page.on("pageerror", (error) => wrong.push("page error: " + error.message));
-  page.on("request", (request) => { if (!request.url().startsWith("file:") && !request.url().startsWith("data:")) wrong.push("asks for " + request.url()); });
-  page.on("dialog", (dialog) => { wrong.push("a dialog opens: " + dialog.message()); dialog.dismiss(); });
+  page.on("request", (request) => { if (!request.url().startsWith("file:") && !request.url().startsWith("data:")) wrong.push("unexpected network request: " + request.url()); });
+  page.on("dialog", (dialog) => { wrong.push("unexpected dialog: " + dialog.message()); dialog.dismiss(); });
   await page.goto(url + hash);
   return page;
 };
@@ -35,15 +35,15 @@ const began = Date.now();
 const page = await open(1600, 1000, "light");
 await page.waitForSelector("#masters .card");
 console.log("opened in " + (Date.now() - began) + " ms");
-so("the title says what was found", (await page.title()).length > 10);
+so("the page title states the result", (await page.title()).length > 10);
 so("1600 px: nothing is cut off at the right", (await wide(page)) <= 0);
 await page.screenshot({ path: shots + "/start.png" });
 
 const cluster = () => page.evaluate(() => document.querySelector("#masters").textContent + document.querySelector("#pools").innerHTML);
 const before = await cluster();
 await page.$eval("#scrub", (scrub) => { scrub.value = "600"; scrub.dispatchEvent(new Event("input")); });
-so("the scrubber moves the cluster", (await cluster()) !== before);
-so("the address keeps the instant", /#t=\d/.test(page.url()));
+so("moving the time slider updates the cluster view", (await cluster()) !== before);
+so("the URL records the current time", /#t=\d/.test(page.url()));
 await page.screenshot({ path: shots + "/middle.png" });
 
 await page.keyboard.press("Escape");
@@ -63,11 +63,13 @@ await page.waitForTimeout(200);
 so("space pauses", (await clock()) === stopped);
 
 const eyes = await page.$$eval("#eyes option", (all) => all.map((one) => one.value));
-so("endpoints can be seen as a proxy sees them", eyes.length >= 2);
+so("the endpoint view offers at least one kube-proxy", eyes.length >= 2);
 await page.selectOption("#eyes", eyes[1]);
-so("a proxy's own endpoints are shown", (await page.$$("#services .pod")).length > 0 && /this proxy/.test(await page.textContent("#services")));
+so("the selected kube-proxy's endpoints are shown", (await page.$$("#services .pod")).length > 0 && /this kube-proxy/.test(await page.textContent("#services")));
 await page.selectOption("#eyes", "-1");
-so("members say how far their logs are", /term \d+ · entry \d+/.test(await page.textContent("#masters")));
+so("etcd members show their term and log index", /term \d+ · log index \d+/.test(await page.textContent("#masters")));
+
+so("the legend explains the upgrade phases", /transition \(replacing or upgrading\)/.test(await page.textContent("#phases")));
 
 const losses = await page.evaluate(() => !document.querySelector("#loss").hidden);
 if (losses) {
@@ -75,8 +77,8 @@ if (losses) {
   await page.waitForSelector(".event.loss");
   await page.click(".event.loss");
   const lines = await page.$$eval("#chain li", (all) => all.map((one) => one.textContent));
-  so("a lost request can be clicked and its chain read: " + lines.length + " lines", lines.length >= 4);
-  so("the chain ends with the loss", /lost/.test(lines[lines.length - 1] ?? ""));
+  so("clicking a lost request shows its causal chain: " + lines.length + " lines", lines.length >= 4);
+  so("the causal chain ends with the lost request", /lost/.test(lines[lines.length - 1] ?? ""));
   // As kube-proxy on that client sees them: the picture that README shows.
   await page.selectOption("#eyes", eyes[eyes.length - 1]);
   await page.$eval("#player", (player) => player.scrollIntoView());
@@ -84,33 +86,33 @@ if (losses) {
   await page.selectOption("#eyes", "-1");
   await page.selectOption("#kind", "");
 }
-await page.fill("#find", "is drained");
-const found = await page.$$eval(".event", (all) => all.every((one) => /is drained/.test(one.textContent)));
-so("the list can be filtered", found);
+await page.fill("#find", "drain of");
+const found = await page.$$eval(".event", (all) => all.every((one) => /drain of/.test(one.textContent)));
+so("the event list can be filtered", found);
 const url2 = page.url().split("#")[1];
 
 const again = await open(1600, 1000, "light", "#" + url2);
 await again.waitForSelector("#masters .card");
-so("a deep link opens at its instant", (await again.textContent("#clock")) === (await clock()));
+so("a deep link opens at the linked time", (await again.textContent("#clock")) === (await clock()));
 
 const dark = await open(1100, 900, "dark");
 await dark.waitForSelector("#masters .card");
 const ground = await dark.evaluate(() => getComputedStyle(document.body).backgroundColor);
-so("dark where the system is dark: " + ground, /rgb\((\d+)/.exec(ground)?.[1] < 60);
+so("the page follows the system's dark theme: " + ground, /rgb\((\d+)/.exec(ground)?.[1] < 60);
 await dark.$eval("#scrub", (scrub) => { scrub.value = "500"; scrub.dispatchEvent(new Event("input")); });
 await dark.screenshot({ path: shots + "/dark.png", fullPage: true });
 
 const narrow = await open(400, 800, "light");
 await narrow.waitForSelector("#masters .card");
-so("the next step stands at the top", (await narrow.$eval("#next-steps", (steps) => steps.getBoundingClientRect().bottom)) < 500);
+so("the suggested next step is at the top of the page", (await narrow.$eval("#next-steps", (steps) => steps.getBoundingClientRect().bottom)) < 500);
 const cause = await narrow.$("#reasons .cause li:last-child button");
 if (cause) {
   const told = (await cause.textContent()).slice(0, 5);
   await cause.click();
   await narrow.waitForTimeout(1000);
-  so("a cause leads to its moment", (await narrow.textContent("#clock")).startsWith(told));
+  so("clicking a cause seeks to its time", (await narrow.textContent("#clock")).startsWith(told));
   const seen = await narrow.$eval("#traffic", (users) => { const at = users.getBoundingClientRect(); return at.top >= 0 && at.bottom <= innerHeight; });
-  so("and to the cluster, on a phone, too", seen);
+  so("clicking a cause scrolls the cluster into view on a phone", seen);
 }
 so("400 px: nothing is cut off at the right", (await wide(narrow)) <= 0);
 await narrow.$eval("#scrub", (scrub) => { scrub.value = "500"; scrub.dispatchEvent(new Event("input")); });
@@ -118,7 +120,7 @@ await narrow.screenshot({ path: shots + "/narrow.png", fullPage: true });
 
 await browser.close();
 if (wrong.length) {
-  console.error("not so:\n  " + wrong.join("\n  "));
+  console.error("failed checks:\n  " + wrong.join("\n  "));
   process.exit(1);
 }
-console.log("the page does what it should");
+console.log("all page checks passed");

@@ -15,7 +15,8 @@ use crate::world::messages::fact::Fact;
 pub static FORMAT: Format = Format {
     name: "trace",
     file: "trace.json",
-    about: "a trace that Perfetto and chrome://tracing open: steps, faults, ready pods, etcd's margin, losses",
+    about: "Trace for Perfetto or chrome://tracing: upgrade phases, faults, ready pods, etcd failure tolerance, lost \
+         requests",
     of_proofs: false,
     render,
 };
@@ -68,9 +69,13 @@ fn counters(trace: &Trace) -> Vec<Json> {
     let counter = |name: &str, at: f64, value: Json| json!({ "ph": "C", "name": name, "pid": CLUSTER, "tid": 0, "ts": micros(at), "args": { "value": value } });
     let mut events = Vec::new();
     for app in series::ready(trace, 0.0) {
-        events.extend(app.steps.iter().map(|(at, ready)| counter(&format!("ready: {}", app.app), *at, json!(ready))));
+        events.extend(
+            app.steps.iter().map(|(at, ready)| counter(&format!("ready pods: {}", app.app), *at, json!(ready))),
+        );
     }
-    events.extend(series::etcd_margin(trace).iter().map(|(at, margin)| counter("etcd: to spare", *at, json!(margin))));
+    events.extend(
+        series::etcd_margin(trace).iter().map(|(at, margin)| counter("etcd failure tolerance", *at, json!(margin))),
+    );
     events
 }
 
@@ -80,9 +85,11 @@ fn marks(trace: &Trace) -> Vec<Json> {
         let at = record.at.secs_f64();
         let fault = |fault: crate::world::ids::FaultId| trace.names.faults.get(fault.0 as usize).cloned();
         match record.fact {
-            Fact::FaultStruck { fault: id } => Some(mark(format!("fault: {}", fault(id)?), at)),
-            Fact::FaultRepaired { fault: id } => Some(mark(format!("repaired: {}", fault(id)?), at)),
-            Fact::RequestsLost { loss, count, .. } => Some(mark(format!("{count} lost: {}", loss.name()), at)),
+            Fact::FaultStruck { fault: id } => Some(mark(format!("fault injected: {}", fault(id)?), at)),
+            Fact::FaultRepaired { fault: id } => Some(mark(format!("fault ended: {}", fault(id)?), at)),
+            Fact::RequestsLost { loss, count, .. } => {
+                Some(mark(format!("requests lost: {count} ({})", loss.name()), at))
+            }
             _ => None,
         }
     };

@@ -7,7 +7,7 @@ use crate::report::replay;
 pub static FORMAT: Format = Format {
     name: "html",
     file: "report.html",
-    about: "one page that replays the run in a browser: cluster, events and their causes, figures; nothing is loaded",
+    about: "Self-contained HTML page that replays the run: cluster state, events with their causes, and metrics",
     of_proofs: false,
     render,
 };

@@ -14,7 +14,7 @@ use crate::sim::outcome::Reason;
 pub static FORMAT: Format = Format {
     name: "junit",
     file: "junit.xml",
-    about: "JUnit's XML: a test case for each law of a run, for each stage of a proof",
+    about: "JUnit XML with one test case per invariant (run) or per search stage (prove)",
     of_proofs: true,
     render,
 };
@@ -67,7 +67,7 @@ fn proven(proof: &Proof) -> Vec<TestCase> {
     if !proof.undecided.is_empty() {
         let mut open = TestCaseStatus::non_success(NonSuccessKind::Error);
         open.set_message(proof.undecided.join("; "));
-        let mut case = TestCase::new("an answer", open);
+        let mut case = TestCase::new("proof reaches a verdict", open);
         case.set_classname(class.as_str());
         cases.push(case);
     }
@@ -81,7 +81,7 @@ fn chain(cause: &[String]) -> String {
 
 /// What to do, below what is wrong.
 fn next(all: &[String]) -> Option<String> {
-    (!all.is_empty()).then(|| format!("Next:\n{}", all.join("\n")))
+    (!all.is_empty()).then(|| format!("Next steps:\n{}", all.join("\n")))
 }
 
 /// A failure with this message; a success where it is empty.

@@ -12,7 +12,7 @@ use crate::sim::outcome::Verdict;
 pub static FORMAT: Format = Format {
     name: "markdown",
     file: "summary.md",
-    about: "a summary for a pull request or the summary of a CI job",
+    about: "Markdown summary for a pull request comment or a CI job summary",
     of_proofs: true,
     render,
 };
@@ -45,9 +45,9 @@ fn run(outcome: &Outcome) -> Vec<String> {
     lines.extend(["| | |".to_owned(), "|---|---|".to_owned()]);
     let mut row = |key: &str, value: String| lines.push(format!("| {key} | {value} |"));
     row("Strategy", text(&outcome.strategy));
-    row("Upgrade", format!("{} in {}", word(outcome.upgrade.result), length(outcome.upgrade.seconds)));
+    row("Upgrade", format!("{} after {}", word(outcome.upgrade.result), length(outcome.upgrade.seconds)));
     row("Requests", format!("{} sent, {} lost", count(requests.sent), count(requests.lost)));
-    row("Requests could be lost for", length(requests.exposed_s));
+    row("Time at risk of dropping requests", length(requests.exposed_s));
     row("Seed", outcome.seed.to_string());
     for (cause, lost) in &requests.by_cause {
         row(&format!("Lost: {}", text(cause)), count(*lost));
@@ -78,7 +78,7 @@ fn next(all: &[String]) -> Vec<String> {
     if all.is_empty() {
         Vec::new()
     } else {
-        [String::new(), "Next:".to_owned(), String::new()].into_iter().chain(lines).collect()
+        [String::new(), "Next steps:".to_owned(), String::new()].into_iter().chain(lines).collect()
     }
 }
 
@@ -88,20 +88,25 @@ fn word(result: crate::sim::outcome::UpgradeResult) -> &'static str {
         UpgradeResult::Completed => "completed",
         UpgradeResult::Failed => "failed",
         UpgradeResult::Stalled => "stalled",
-        UpgradeResult::Horizon => "had not ended",
+        UpgradeResult::Horizon => "still running",
     }
 }
 
 fn proven(proof: &Proof) -> Vec<String> {
     let mut lines = vec![headline(proof.verdict, &proof.scenario.name), String::new(), text(&proof.finding)];
-    lines.extend([String::new(), "| faults | method | runs | refuted |".to_owned(), "|--:|---|--:|--:|".to_owned()]);
+    lines.extend([
+        String::new(),
+        "| faults injected | method | runs | failed runs |".to_owned(),
+        "|--:|---|--:|--:|".to_owned(),
+    ]);
     lines.extend(proof.stages.iter().map(|stage| {
         let (faults, tally) = (stage.faults, &stage.tally);
         format!("| {faults} | {} | {} | {} |", stage.method.name(), count(tally.runs), count(tally.refuted))
     }));
     lines.extend(proof.undecided.iter().map(|why| format!("- {}", text(why))));
     if let Some(found) = &proof.counterexample {
-        lines.extend([String::new(), format!("- **{}** with seed {}", text(&found.law), found.plans_own.seed)]);
+        lines
+            .extend([String::new(), format!("- **{}** violated with seed {}", text(&found.law), found.plans_own.seed)]);
         lines.extend(found.plans_own.faults.iter().map(|fault| format!("  - fault: {}", text(fault))));
         lines.extend(chain(&found.plans_own.chain));
     }

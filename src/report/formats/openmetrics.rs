@@ -13,7 +13,7 @@ use crate::report::series;
 pub static FORMAT: Format = Format {
     name: "openmetrics",
     file: "metrics.txt",
-    about: "OpenMetrics text: ready pods and etcd's margin over time, requests by client and cause",
+    about: "OpenMetrics text: ready pods and etcd failure tolerance over time, requests by client and cause",
     of_proofs: false,
     render,
 };
@@ -26,24 +26,28 @@ fn render(found: Found<'_>, _: Origin<'_>) -> Option<String> {
     for (client, share) in &outcome.requests.by_client {
         page.sample("rollproof_requests_total", &[("client", client)], share.sent as f64, end);
     }
-    page.family("rollproof_requests_lost", "counter", "Requests lost, by mechanism.");
+    page.family("rollproof_requests_lost", "counter", "Requests lost, by cause.");
     for (client, share) in &outcome.requests.by_client {
         for (cause, lost) in &share.by_cause {
             page.sample("rollproof_requests_lost_total", &[("client", client), ("cause", cause)], *lost as f64, end);
         }
     }
-    page.family("rollproof_exposed_seconds", "gauge", "Time in which a request could have been lost.");
+    page.family("rollproof_exposed_seconds", "gauge", "Time during which requests were at risk of being dropped.");
     for (client, share) in &outcome.requests.by_client {
         page.sample("rollproof_exposed_seconds", &[("client", client)], share.exposed_s, end);
     }
-    page.family("rollproof_upgrade_seconds", "gauge", "From the operator's start to the end.");
+    page.family("rollproof_upgrade_seconds", "gauge", "Duration of the upgrade.");
     page.sample("rollproof_upgrade_seconds", &[("strategy", &outcome.strategy)], outcome.upgrade.seconds, end);
     if let Some(trace) = trace {
-        page.family("rollproof_ready_pods", "gauge", "Pods that are Ready and not on their way out.");
+        page.family("rollproof_ready_pods", "gauge", "Pods that are Ready and not terminating.");
         for app in series::ready(trace, 0.0) {
             page.series("rollproof_ready_pods", &[("app", &app.app)], &app.steps);
         }
-        page.family("rollproof_etcd_spare_members", "gauge", "Voters up beyond a majority; below 0: no quorum.");
+        page.family(
+            "rollproof_etcd_spare_members",
+            "gauge",
+            "etcd failure tolerance: voting members up beyond quorum. Negative when quorum is lost.",
+        );
         page.series("rollproof_etcd_spare_members", &[], &series::etcd_margin(trace));
     }
     page.text.push_str("# EOF\n");

@@ -7,7 +7,7 @@ use super::{Format, Found, Origin};
 pub static FORMAT: Format = Format {
     name: "csv-requests",
     file: "requests.csv",
-    about: "requests by client group and cause of loss; an empty cause is the whole group",
+    about: "CSV of requests by client group and cause of loss; the row with an empty cause is the group's total",
     of_proofs: false,
     render,
 };

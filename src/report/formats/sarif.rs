@@ -11,7 +11,7 @@ use crate::report::json;
 pub static FORMAT: Format = Format {
     name: "sarif",
     file: "result.sarif",
-    about: "SARIF 2.1.0 for code scanning: a result for each broken law, at the scenario's file",
+    about: "SARIF 2.1.0 for code scanning: one result per violated invariant, attached to the scenario file",
     of_proofs: true,
     render,
 };

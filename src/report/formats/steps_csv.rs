@@ -7,7 +7,7 @@ use super::{Format, Found, Origin};
 pub static FORMAT: Format = Format {
     name: "csv-steps",
     file: "steps.csv",
-    about: "every unit's phases: unit, phase, start and end in seconds",
+    about: "CSV of the upgrade phases of each node or node group, with start and end times in seconds",
     of_proofs: false,
     render,
 };

@@ -17,7 +17,7 @@ const clock = (moment) => {
 };
 const PHASES = data.phases, LOSSES = data.losses;
 const POD = { NONE: 0, PENDING: 1, BOUND: 2, STARTED: 3, READY: 4, UNREADY: 5, DELETING: 6, SIGTERM: 7, SILENT: 8, GONE: 9 };
-const PODWORD = ["", "pending", "bound", "starting", "ready", "not ready", "terminating", "got SIGTERM", "exited", "gone"];
+const PODWORD = ["", "pending", "scheduled", "starting", "ready", "not ready", "terminating", "received SIGTERM", "exited", "deleted"];
 
 const proxyPlace = data.apps.map((a) => new Map(a.proxies.map((node, place) => [node, place])));
 // Each change of an app's slices in order: what a proxy follows is how many of them it has heard.
@@ -150,7 +150,7 @@ const chainList = (lines) => {
   }
   return list;
 };
-if (!data.reasons.length) $("reasons").append(make("p", "soft", "No law broke, and the objective was met."));
+if (!data.reasons.length) $("reasons").append(make("p", "soft", "No invariant was violated, and the objective was met."));
 for (const reason of data.reasons) {
   const block = make("div", "reason");
   const line = make("p");
@@ -175,8 +175,16 @@ const legend = (className, letter, words) => {
   item.append(make("span", "pod " + className, letter), words);
   $("legend").append(item);
 };
-legend("ready", "a", "ready"); legend("coming", "a", "coming"); legend("leaving", "a", "on its way out"); legend("dead", "a", "exited");
-if (data.detail) legend("ready stale", "1", "other for this proxy than the slices say");
+legend("ready", "a", "pod ready"); legend("coming", "a", "starting or not ready"); legend("leaving", "a", "terminating"); legend("dead", "a", "exited");
+if (data.detail) legend("ready stale", "1", "stale: this kube-proxy's rules differ from the EndpointSlices");
+$("phases").append(make("span", "", "Upgrade phases:"));
+for (const phase of [...new Set(data.lanes.flat().map(([, , phase]) => phase))].sort((a, b) => a - b)) {
+  const item = make("span"), swatch = make("span", "", "■ ");
+  swatch.style.color = data.phaseColors[phase];
+  item.append(swatch, data.phaseLegend[phase]);
+  $("phases").append(item);
+}
+if ($("phases").children.length < 2) $("phases").remove();
 
 // ---- the cluster ---------------------------------------------------------------------------------------------------
 const places = new Map();
@@ -195,10 +203,10 @@ const nodeClass = (s, n) => {
 };
 const nodeWord = (s, n) => {
   if (s.power[n] === 0) return "off";
-  if (s.power[n] === 1) return "shuts down";
-  if (s.power[n] === 2) return "boots";
-  if (!s.joined[n]) return "not joined";
-  if (s.ready[n] === 2) return "not heard of";
+  if (s.power[n] === 1) return "shutting down";
+  if (s.power[n] === 2) return "booting";
+  if (!s.joined[n]) return "not registered";
+  if (s.ready[n] === 2) return "unreachable";
   if (s.ready[n] !== 1) return "not ready";
   return s.cordoned[n] ? "cordoned" : "ready";
 };
@@ -248,12 +256,12 @@ const drawPods = (element, s, n) => {
     return pod;
   }));
 };
-const CUT = ["", "kubelet without the API", "kube-proxy without the API", "kubelet and kube-proxy without the API"];
+const CUT = ["", "kubelet cannot reach the API", "kube-proxy cannot reach the API", "kubelet and kube-proxy cannot reach the API"];
 const cutChips = (s, n) => (s.power[n] === 3 && s.cut.get(n) ? [[CUT[s.cut.get(n)], "bad"]] : []);
 const drawMasters = (s) => {
   const parent = $("masters");
   if (!parent.firstChild) {
-    parent.append(make("h3", "", "Masters"), make("div", "cards"));
+    parent.append(make("h3", "", "Control plane"), make("div", "cards"));
     parent.status = make("p", "soft");
     parent.append(parent.status);
   }
@@ -269,9 +277,9 @@ const drawMasters = (s) => {
     const member = s.member[m], server = s.server[m], wanted = [[nodeWord(s, n)]];
     if (s.phase[n] >= 0) wanted.push([PHASES[s.phase[n]], "phase"]);
     wanted.push(...cutChips(s, n));
-    const where = " · term " + member.term + " · entry " + count(member.entry);
-    if (data.etcd) wanted.push(member.leads ? ["etcd leads" + where, "lead"] : member.up ? ["etcd follows" + where, "on"] : ["etcd down", "bad"]);
-    wanted.push(server.is === 1 ? [server.used ? "API" : "API, not in rotation", "on"] : server.is === 2 ? ["API stops", "phase"] : ["API down", "bad"]);
+    const where = " · term " + member.term + " · log index " + count(member.entry);
+    if (data.etcd) wanted.push(member.leads ? ["etcd leader" + where, "lead"] : member.up ? ["etcd follower" + where, "on"] : ["etcd down", "bad"]);
+    wanted.push(server.is === 1 ? [server.used ? "API server up" : "API server not in rotation", "on"] : server.is === 2 ? ["API server stopping", "phase"] : ["API server down", "bad"]);
     chips(element.chips, wanted);
     drawPods(element.pods, s, n);
   }
@@ -279,11 +287,11 @@ const drawMasters = (s) => {
   if (data.etcd) {
     const up = s.quorum ? s.quorum[0] : data.masters, voters = s.quorum ? s.quorum[1] : data.masters;
     const spare = up - (Math.floor(voters / 2) + 1);
-    words.push("etcd: " + up + " of " + voters + " voters up, " + (spare < 0 ? "NO QUORUM" : spare + " to spare"));
+    words.push("etcd: " + up + " of " + voters + " voting members up, " + (spare < 0 ? "NO QUORUM" : "failure tolerance " + spare));
   } else words.push("etcd is not observable (managed control plane)");
-  if (s.api) words.push("API: " + s.api[0] + " of " + s.api[1] + " servers in rotation answer");
-  for (const [kind, [served, all]] of Object.entries(s.clients)) if (served < all) words.push(count(all - served) + " of " + count(all) + " " + kind + " cut off from the API");
-  for (const f of s.faults) words.push("fault: " + data.faults[f]);
+  if (s.api) words.push("API: " + s.api[0] + " of " + s.api[1] + " servers in rotation are responding");
+  for (const [kind, [served, all]] of Object.entries(s.clients)) if (served < all) words.push(count(all - served) + " of " + count(all) + " " + kind + " cannot reach the API");
+  for (const f of s.faults) words.push("active fault: " + data.faults[f]);
   set(parent.status, "textContent", words.join(" · "));
 };
 const drawPools = (s) => {
@@ -345,14 +353,14 @@ const row = (parent, key) => {
 };
 const drawTraffic = (s) => {
   const parent = $("traffic");
-  if (!parent.firstChild) parent.append(make("h3", "", "Users"));
+  if (!parent.firstChild) parent.append(make("h3", "", "Client traffic"));
   data.groups.forEach((group, g) => {
     const element = row(parent, "g" + g);
     set(element.label, "textContent", group);
     const dangers = [...s.exposed.values()].filter((e) => e[0] === g);
     const losing = s.at - s.lastLoss[g] <= Math.max(1, speed / 10) && s.at >= s.lastLoss[g];
     set(element.flow, "className", "flow" + (losing ? " losing" : dangers.length ? " danger" : ""));
-    const danger = dangers.length ? "can be lost: " + LOSSES[dangers[0][2]] + (dangers[0][1] >= 0 ? " at " + data.pods[dangers[0][1]].name : "") : "";
+    const danger = dangers.length ? "at risk of dropping requests: " + LOSSES[dangers[0][2]] + (dangers[0][1] >= 0 ? " at " + data.pods[dangers[0][1]].name : "") : "";
     set(element.word, "textContent", [danger, s.lost[g] ? count(s.lost[g]) + " lost" : "none lost"].filter(Boolean).join(" · "));
   });
 };
@@ -369,7 +377,7 @@ const seenBy = (s, a) => {
   for (const [pod, is] of sliceLog[a].slice(0, s.rules[a][place])) if (before.has(pod)) before.set(pod, is);
   return before;
 };
-const ENDPOINT = ["", "ready", "leaving"], ENDWORD = ["no endpoint", "ready", "terminating"];
+const ENDPOINT = ["", "ready", "leaving"], ENDWORD = ["not an endpoint", "ready", "terminating"];
 const drawEnds = (element, s, a) => {
   const stale = eyes >= 0 ? seenBy(s, a) : null;
   const said = (p) => (stale && stale.has(p) ? stale.get(p) : s.ends[p]);
@@ -381,7 +389,7 @@ const drawEnds = (element, s, a) => {
     element.ends.replaceChildren(...shown.map((p) => {
       const differs = said(p) !== s.ends[p];
       const pod = make("span", "pod " + (ENDPOINT[said(p)] || "none") + (differs ? " stale" : ""), data.pods[p].name.replace(/^.*-/, ""));
-      pod.title = data.pods[p].name + ": " + ENDWORD[said(p)] + (differs ? " for this proxy, " + ENDWORD[s.ends[p]] + " by the slices" : "");
+      pod.title = data.pods[p].name + ": " + ENDWORD[said(p)] + (differs ? " in this kube-proxy's rules, " + ENDWORD[s.ends[p]] + " in the EndpointSlices" : "");
       pod.setAttribute("aria-label", pod.title);
       pod.setAttribute("role", "img");
       return pod;
@@ -392,10 +400,10 @@ const drawEnds = (element, s, a) => {
 const eyesChoice = (parent) => {
   const nodes = [...new Set(data.apps.flatMap((a) => a.proxies))].sort((a, b) => rank[a] - rank[b]);
   if (!data.detail || !nodes.length) return;
-  const label = make("label", "soft", "endpoints as "), choice = make("select");
+  const label = make("label", "soft", "show endpoints from "), choice = make("select");
   choice.id = "eyes";
-  const all = make("option", "", "the slices say"); all.value = "-1";
-  choice.append(all, ...nodes.map((n) => { const option = make("option", "", "kube-proxy on " + data.nodes[n].name + " sees them"); option.value = n; return option; }));
+  const all = make("option", "", "EndpointSlices"); all.value = "-1";
+  choice.append(all, ...nodes.map((n) => { const option = make("option", "", "kube-proxy on " + data.nodes[n].name); option.value = n; return option; }));
   choice.addEventListener("change", () => { eyes = Number(choice.value); draw(); });
   label.append(choice);
   parent.append(label);
@@ -424,12 +432,12 @@ const drawServices = (s) => {
     const what = data.detail ? (ready === 1 ? " ready endpoint" : " ready endpoints") : " pods ready";
     const words = [count(ready) + what];
     if (leaving) words.push(leaving + " terminating");
-    if (eyes >= 0) words.push(stale === null ? "not told of this proxy" : stale.size ? "this proxy still uses older rules" : "this proxy follows");
-    else if (data.detail && app.proxies.length) words.push(older ? older + " of " + app.proxies.length + " proxies still use older rules" : "all proxies follow");
+    if (eyes >= 0) words.push(stale === null ? "no rule updates recorded for this kube-proxy" : stale.size ? "this kube-proxy has stale rules" : "this kube-proxy is up to date");
+    else if (data.detail && app.proxies.length) words.push(older ? older + " of " + app.proxies.length + " kube-proxies have stale rules" : "all kube-proxies are up to date");
     set(element.word, "textContent", words.join(" · "));
   });
   const more = data.apps.length - shownApps.length;
-  if (more && !parent.more) { parent.more = make("p", "soft", "and " + count(more) + " more"); parent.append(parent.more); }
+  if (more && !parent.more) { parent.more = make("p", "soft", "and " + count(more) + " more workloads"); parent.append(parent.more); }
 };
 
 // ---- the strip: steps, losses and exposure on the time axis ----------------------------------------------------------
@@ -461,7 +469,7 @@ const drawStrip = () => {
 
 // ---- events --------------------------------------------------------------------------------------------------------
 const list = $("list"), HEIGHT = 26;
-const kinds = [["all kinds", ""], ["the plan", "plan"], ["lost requests", "loss"], ["exposure", "exposure"], ["pods", "pod"], ["machines", "node"], ["etcd and API", "master"], ["faults", "fault"], ["rules", "rules"]];
+const kinds = [["all events", ""], ["upgrade steps", "plan"], ["lost requests", "loss"], ["requests at risk", "exposure"], ["pods", "pod"], ["nodes", "node"], ["etcd and API", "master"], ["faults", "fault"], ["proxy rule updates", "rules"]];
 for (const [words, value] of kinds) { const option = make("option", "", words); option.value = value; $("kind").append(option); }
 const sizer = make("div"); sizer.style.cssText = "position:absolute;top:0;width:1px"; list.append(sizer);
 const rowsShown = new Map();
@@ -478,7 +486,7 @@ const filter = () => {
   for (const element of rowsShown.values()) element.remove();
   rowsShown.clear();
   sizer.style.height = filtered.length * HEIGHT + "px";
-  $("shown").textContent = count(filtered.length) + " of " + count(data.events.length) + " events" + (data.left ? "; " + count(data.left) + " more of single pods and machines are not listed" : "");
+  $("shown").textContent = count(filtered.length) + " of " + count(data.events.length) + " events" + (data.left ? "; " + count(data.left) + " more events for individual pods and nodes are omitted" : "");
   follow(); drawList();
 };
 const drawList = () => {
@@ -518,7 +526,7 @@ const select = (event) => {
   pause();
   if (!filtered.includes(event)) { $("find").value = ""; $("kind").value = ""; filter(); }
   seek(at, true);
-  $("chain").replaceChildren(make("h3", "", "Why: " + text), chainList(chainOf(event)));
+  $("chain").replaceChildren(make("h3", "", "Causes of: " + text), chainList(chainOf(event)));
   list.setAttribute("aria-activedescendant", "event-" + event);
 };
 

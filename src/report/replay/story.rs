@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::Value as Json;
 
+use super::super::bars::explained;
 use super::super::figures::{clock, count};
 use super::super::finding::{title, versions};
 use super::super::hints::hints;
@@ -33,6 +34,8 @@ pub(super) struct Story {
     phases: Vec<&'static str>,
     #[serde(rename = "phaseColors")]
     phase_colors: Vec<String>,
+    #[serde(rename = "phaseLegend")]
+    phase_legend: Vec<String>,
     losses: Vec<&'static str>,
     start: f64,
     end: f64,
@@ -132,6 +135,7 @@ pub(super) fn of(outcome: &Outcome, trace: &Trace, command: &str) -> Story {
         tables: tables(outcome),
         phases: PHASES.iter().map(|phase| phase.name()).collect(),
         phase_colors: PHASES.iter().map(|phase| color(*phase)).collect(),
+        phase_legend: PHASES.iter().map(|phase| explained(phase.name())).collect(),
         losses: Loss::ALL.iter().map(|loss| loss.name()).collect(),
         start: if first < end { seconds((first - (end - first) * 0.02).max(0.0)) } else { 0.0 },
         end: seconds(end),
@@ -176,7 +180,7 @@ fn head(outcome: &Outcome, trace: &Trace, command: &str) -> Head {
         )),
         command: text(command),
         identity: text(&format!(
-            "scenario {}, model {}, {} events, digest {}",
+            "scenario hash {}, model version {}, {} events, run digest {}",
             outcome.scenario.hash,
             outcome.model_version,
             count(outcome.events),
@@ -275,9 +279,9 @@ fn tables(outcome: &Outcome) -> Vec<Table> {
         vec![text(name), count(share.sent), count(share.lost), format!("{:.3} s", share.exposed_s)]
     };
     let requests = &outcome.requests;
-    let mut users = vec![row(&["client", "sent", "lost", "exposed"])];
+    let mut users = vec![row(&["client group", "sent", "lost", "time at risk"])];
     users.extend(requests.by_client.iter().map(share));
-    let mut causes = vec![row(&["lost by", "requests"])];
+    let mut causes = vec![row(&["cause", "requests"])];
     causes.extend(requests.by_cause.iter().map(|(cause, lost)| vec![text(cause), count(*lost)]));
     if causes.len() == 1 {
         causes.push(row(&["none", "0"]));
@@ -287,27 +291,27 @@ fn tables(outcome: &Outcome) -> Vec<Table> {
         UpgradeResult::Completed => "completed",
         UpgradeResult::Failed => "failed",
         UpgradeResult::Stalled => "stalled",
-        UpgradeResult::Horizon => "had not ended",
+        UpgradeResult::Horizon => "still running",
     };
-    let mut plan = vec![vec!["it".to_owned(), ended.to_owned()]];
-    plan.push(vec!["after".to_owned(), clock(upgrade.seconds)]);
+    let mut plan = vec![vec!["result".to_owned(), ended.to_owned()]];
+    plan.push(vec!["duration".to_owned(), clock(upgrade.seconds)]);
     plan.extend(upgrade.blocker.iter().map(|why| vec!["blocked by".to_owned(), text(why)]));
     plan.push(vec!["pods moved".to_owned(), count(outcome.pods.moves)]);
-    plan.push(vec!["extra node hours".to_owned(), format!("{:.2}", outcome.cost.extra_node_hours)]);
+    plan.push(vec!["extra node-hours".to_owned(), format!("{:.2}", outcome.cost.extra_node_hours)]);
     let mut control = Vec::new();
     if let Some(etcd) = &outcome.etcd {
-        control.push(vec!["fewest etcd members to spare".to_owned(), etcd.min_margin.to_string()]);
-        control.push(vec!["quorum lost".to_owned(), format!("{:.3} s", etcd.quorum_lost_s)]);
-        control.push(vec!["leader changes".to_owned(), count(etcd.leader_changes)]);
+        control.push(vec!["lowest etcd failure tolerance".to_owned(), etcd.min_margin.to_string()]);
+        control.push(vec!["time without etcd quorum".to_owned(), format!("{:.3} s", etcd.quorum_lost_s)]);
+        control.push(vec!["etcd leader changes".to_owned(), count(etcd.leader_changes)]);
     } else {
         control.push(row(&["etcd", "not observable"]));
     }
     control.push(vec!["API unavailable".to_owned(), format!("{:.3} s", outcome.api.unavailable_s)]);
-    control.push(vec!["longest API gap".to_owned(), format!("{:.3} s", outcome.api.longest_gap_s)]);
+    control.push(vec!["longest API outage".to_owned(), format!("{:.3} s", outcome.api.longest_gap_s)]);
     let table = |title, head, rows| Table { title, head, rows };
     vec![
         table("Requests", true, users),
-        table("Losses", true, causes),
+        table("Lost requests", true, causes),
         table("Upgrade", false, plan),
         table("Control plane", false, control),
     ]
