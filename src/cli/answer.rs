@@ -31,6 +31,6 @@ pub(crate) fn show(
 pub(crate) fn warn(terminal: &Terminal, kept: Result<(), Failure>) {
     if let Err(Failure::Output { path, .. }) = kept {
         let path = path.to_string_lossy();
-        terminal.note(&format!("warning: cannot write `{}`: the verdict will only be shown", escaped(&path)));
+        terminal.note(&format!("warning: cannot write `{}`; the result will be printed but not saved", escaped(&path)));
     }
 }

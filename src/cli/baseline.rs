@@ -33,7 +33,7 @@ pub(crate) fn ready(asked: &Prove, plan: &Scenario, ask: &Ask) -> Result<(), Fai
     if asked.update_baseline {
         let folder = folder_of(file);
         if !folder.is_dir() {
-            return Err(Failure::output(file, &format!("there is no folder `{}`", folder.display())));
+            return Err(Failure::output(file, &format!("directory `{}` does not exist", folder.display())));
         }
         return if file.exists() { read(file).map(|_| ()) } else { Ok(()) };
     }
@@ -50,7 +50,8 @@ pub(crate) fn judge(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
     let (now, plan) = (Accepted::of(proof), plan_of(proof));
     let baseline = read(file)?;
     let Some(before) = baseline.plans.get(&plan) else {
-        let line = "the baseline has nothing of this plan; --update-baseline accepts what was found".to_owned();
+        let line =
+            "the baseline has no entry for this scenario and strategy; add one with --update-baseline".to_owned();
         return Ok(Judged { lines: vec![line], exit: proof.verdict.into() });
     };
     same_question(file, before, now.question())?;
@@ -62,20 +63,24 @@ pub(crate) fn judge(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
     };
     let is_same = Accepted { asked: now.asked.clone(), ..before.clone() } == now;
     let mut lines = match worse.is_empty() {
-        true if is_same => vec!["as the baseline has it".to_owned()],
-        true => vec!["no worse than the baseline, and better somewhere; --update-baseline accepts it".to_owned()],
-        false => worse.into_iter().map(|line| format!("worse: {line}")).collect(),
+        true if is_same => vec!["the result matches the baseline".to_owned()],
+        true => vec!["the result is better than the baseline; save it with --update-baseline".to_owned()],
+        false => worse.into_iter().map(|line| format!("regression: {line}")).collect(),
     };
     let (theirs, own) = (before.model_version(), now.model_version());
     if theirs != own {
         let theirs = escaped(theirs);
         lines.push(format!(
-            "accepted from version {theirs} of the model; {own} corrects its results, so figures may differ for the same \
-             plan: --update-baseline accepts them"
+            "the baseline was recorded with model version {theirs} and this is version {own}, so results may differ \
+             for an unchanged scenario; save the new results with --update-baseline"
         ));
     }
     if before.unfinished {
-        lines.push("the accepted proof was cut short; accept a finished one by --update-baseline".to_owned());
+        lines.push(
+            "the baseline comes from an incomplete proof; replace it by running a complete proof with \
+             --update-baseline"
+                .to_owned(),
+        );
     }
     Ok(Judged { lines, exit })
 }
@@ -84,9 +89,9 @@ fn same_question(file: &Path, before: &Accepted, now: &str) -> Result<(), Failur
     if before.question() == now {
         return Ok(());
     }
-    let mut lines = vec![format!("error: `{}` answers another question", file.display())];
+    let mut lines = vec![format!("error: baseline `{}` was recorded with different `prove` options", file.display())];
     lines.extend(before.apart(now).into_iter().map(|part| format!("  {part}")));
-    lines.push("  help: ask the same, or accept the new question by --update-baseline".to_owned());
+    lines.push("  help: use the same options, or replace the baseline with --update-baseline".to_owned());
     let lines: Vec<String> = lines.iter().flat_map(|line| broken(line, COLUMNS)).collect();
     Err(Failure::Input(lines.join("\n")))
 }
@@ -102,8 +107,8 @@ pub(crate) fn accept(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
     let mut baseline = if file.exists() { read(file)? } else { Baseline::default() };
     let accepted = Accepted::of(proof);
     let line = match accepted.unfinished {
-        true => "accepted as the baseline, though its time was over before its end: it is marked as unfinished",
-        false => "accepted as the baseline",
+        true => "result saved as the baseline, marked as incomplete because the time budget ran out",
+        false => "result saved as the baseline",
     };
     baseline.plans.insert(plan_of(proof), accepted);
     let name = file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
@@ -133,11 +138,19 @@ fn hold(file: &Path) -> io::Result<File> {
 fn read(file: &Path) -> Result<Baseline, Failure> {
     let shown = escaped(&file.to_string_lossy()).into_owned();
     let bad = |why: String, help: &str| Failure::Input(format!("error: `{shown}`: {}\n  help: {help}", escaped(&why)));
-    let text = text(file).map_err(|why| bad(why, "--update-baseline makes one from what is found now"))?;
-    let read: Baseline = serde_json::from_str(&text)
-        .map_err(|error| bad(error.to_string(), "it is no baseline; delete it, and make one by --update-baseline"))?;
+    let text =
+        text(file).map_err(|why| bad(why, "use --update-baseline to create the baseline from the current result"))?;
+    let read: Baseline = serde_json::from_str(&text).map_err(|error| {
+        bad(
+            error.to_string(),
+            "this is not a valid baseline file; delete it and create a new one with --update-baseline",
+        )
+    })?;
     match read.schema {
         1 => Ok(read),
-        other => Err(bad(format!("schema {other} is not known"), "a newer rollproof has written it")),
+        other => Err(bad(
+            format!("unsupported baseline schema version {other}"),
+            "the baseline was written by a newer version of rollproof; upgrade rollproof",
+        )),
     }
 }

@@ -58,7 +58,7 @@ fn shelves(columns: usize) -> Vec<Shelf> {
         name: format.name.to_owned(),
         about: format.about.to_owned(),
         manual: format!("{}: {}\n\nWritten to {} by `--write {}`", format.name, format.about, format.file, format.name)
-            + if format.of_proofs { ", of runs and of proofs.\n" } else { ", of runs.\n" },
+            + if format.of_proofs { ". Supported by `run` and `prove`.\n" } else { ". Supported by `run` only.\n" },
     });
     vec![
         shelf(Kind::Strategies, "strategies", strategies.collect()),
@@ -127,7 +127,7 @@ pub(crate) fn show(args: &Args, show: &Show, terminal: &mut Terminal) -> Result<
     let inside = scenarios::find(&show.name, columns);
     let Some(thing) = things.iter().find(|thing| thing.name == show.name).or(inside.as_ref()) else {
         let meant = nearest(&show.name, things.iter().map(|thing| thing.name.as_str()));
-        return Err(unknown("nothing", &show.name, meant.or_else(|| shipped::meant(&show.name)), "rollproof list"));
+        return Err(unknown("name", &show.name, meant.or_else(|| shipped::meant(&show.name)), "rollproof list"));
     };
     let page = match args.output {
         Form::Text => thing.manual.clone(),
@@ -145,15 +145,16 @@ pub(crate) fn guide(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit,
     let text = match page {
         None => {
             let line = |page: &guide::Page| format!("  {:<12} {}\n", page.name, page.about);
-            guide::PAGES.iter().map(line).collect::<String>() + "\nRead one by `rollproof guide PAGE`.\n"
+            guide::PAGES.iter().map(line).collect::<String>() + "\nRead a page with `rollproof guide PAGE`.\n"
         }
         Some(name) => match guide::find(name) {
             Some(page) => page.text.to_owned(),
             None => {
                 let meant = nearest(name, guide::PAGES.iter().map(|page| page.name));
-                let help = meant
-                    .map_or("`rollproof guide` lists the pages".to_owned(), |one| format!("did you mean `{one}`?"));
-                return Err(Failure::unknown("page", name, &help));
+                let help = meant.map_or("run `rollproof guide` to list the pages".to_owned(), |one| {
+                    format!("did you mean `{one}`?")
+                });
+                return Err(Failure::unknown("guide page", name, &help));
             }
         },
     };
@@ -175,7 +176,7 @@ pub(crate) fn schema(of: SchemaOf, terminal: &mut Terminal) -> Result<Exit, Fail
 pub(crate) fn known_strategy(name: &str) -> Result<(), Failure> {
     match catalog::find(name) {
         Ok(_) => Ok(()),
-        Err(error) => Err(unknown("no strategy", &error.name, error.nearest, "rollproof list strategies")),
+        Err(error) => Err(unknown("strategy", &error.name, error.nearest, "rollproof list strategies")),
     }
 }
 
@@ -183,7 +184,7 @@ pub(crate) fn known_strategy(name: &str) -> Result<(), Failure> {
 pub(super) fn unknown(what: &str, name: &str, meant: Option<&str>, where_to_look: &str) -> Failure {
     let help = match meant {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None => format!("`{where_to_look}` shows what there is"),
+        None => format!("run `{where_to_look}` to see the valid names"),
     };
-    Failure::Input(format!("error: {what} is called `{}`\n  help: {help}", escaped(name)))
+    Failure::Input(format!("error: unknown {what} `{}`\n  help: {help}", escaped(name)))
 }

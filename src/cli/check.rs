@@ -45,7 +45,7 @@ fn headline(warnings: usize, findings: usize) -> String {
     let counts = [(warnings, "warning"), (findings, "finding")];
     let some = counts.into_iter().filter(|(count, _)| *count > 0);
     let told: Vec<String> = some.map(|(count, thing)| counted(count as u64, thing)).collect();
-    if told.is_empty() { "no problem found".to_owned() } else { format!("usable, with {}", listed(&told)) }
+    if told.is_empty() { "no problems found".to_owned() } else { format!("valid scenario, with {}", listed(&told)) }
 }
 
 #[cfg(test)]
@@ -54,8 +54,8 @@ mod tests {
 
     #[test]
     fn the_headline_counts_what_was_found() {
-        assert_eq!(headline(0, 0), "no problem found");
-        assert_eq!(headline(0, 1), "usable, with 1 finding");
-        assert_eq!(headline(2, 3), "usable, with 2 warnings and 3 findings");
+        assert_eq!(headline(0, 0), "no problems found");
+        assert_eq!(headline(0, 1), "valid scenario, with 1 finding");
+        assert_eq!(headline(2, 3), "valid scenario, with 2 warnings and 3 findings");
     }
 }

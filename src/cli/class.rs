@@ -18,7 +18,7 @@ use super::terminal::Terminal;
 
 /// Prints the lab of a folder, those of the folders inside it, or those of each student's folder.
 pub(super) fn status(dir: &Path, csv: bool, form: Form, terminal: &mut Terminal) -> Result<(), Failure> {
-    let (folders, bar) = (folders(dir, terminal)?, Counted::new("folders checked", terminal.shows_progress()));
+    let (folders, bar) = (folders(dir, terminal)?, Counted::new("checking lab directories", terminal.shows_progress()));
     let mut class = Vec::new();
     for folder in &folders {
         class.push(progress(dir, folder, terminal)?);

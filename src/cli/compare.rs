@@ -51,7 +51,7 @@ pub(crate) fn compare_with(
     answer::warn(terminal, journal.kept());
     journal.join(found.unwrap_or_default());
     if journal.count() > 0 {
-        terminal.note(&format!("goes on where an earlier comparison was: {} runs are known", journal.count()));
+        terminal.note(&format!("resuming an earlier comparison; runs already completed: {}", journal.count()));
     }
     if let Some(part) = asked.shard {
         let runs = worked(asked, terminal, &mut journal, |work| draw_part(&variants, asked.seeds, part, work))?;
@@ -137,7 +137,7 @@ fn varied(asked: &Compare) -> Result<Vec<(String, Plan)>, Failure> {
     let plans: Vec<(String, Plan)> = match &asked.vary {
         Some(vary) => {
             let Some((path, values)) = vary.split_once('=') else {
-                let help = "write it as app.web.replicas=2,4,8";
+                let help = "give a scenario key and a list of values, such as --vary app.web.replicas=2,4,8";
                 return Err(Failure::Input(format!("error: `--vary {}` has no values\n  help: {help}", escaped(vary))));
             };
             let named = |value: String| {
@@ -149,8 +149,10 @@ fn varied(asked: &Compare) -> Result<Vec<(String, Plan)>, Failure> {
         None => asked.strategies.iter().map(|name| (name.clone(), plan(own(), Some(name.clone())))).collect(),
     };
     if plans.len() < 2 {
-        let help = "name two or more: --strategies kops,gke-surge or --vary app.web.replicas=2,4";
-        return Err(Failure::Input(format!("error: there is nothing to compare\n  help: {help}")));
+        let help = "use --strategies kops,gke-surge or --vary app.web.replicas=2,4, for example";
+        return Err(Failure::Input(format!(
+            "error: `compare` needs at least two strategies or values\n  help: {help}"
+        )));
     }
     Ok(plans)
 }

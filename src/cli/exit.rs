@@ -87,7 +87,7 @@ impl Failure {
 
     /// A name that nothing has; `help` says which there are.
     pub(crate) fn unknown(what: &str, name: &str, help: &str) -> Failure {
-        Failure::Input(format!("error: no {what} is called `{}`\n  help: {help}", escaped(name)))
+        Failure::Input(format!("error: unknown {what} `{}`\n  help: {help}", escaped(name)))
     }
 
     /// The failure for programs: the exit code, what went wrong, and each problem with its place where there are some.
@@ -131,14 +131,14 @@ impl fmt::Display for Failure {
             Failure::Output { path, reason, .. } => {
                 let path = path.to_string_lossy();
                 write!(f, "error: cannot write `{}`: {}", escaped(&path), escaped(reason))?;
-                write!(f, "\n  help: make room there, or name a place that can be written")
+                write!(f, "\n  help: check free disk space and permissions, or choose another output path")
             }
             Failure::Internal { message, seed } => {
                 write!(f, "internal error: {}", escaped(message))?;
                 if let Some(seed) = seed {
                     write!(f, "\n  seed {seed}")?;
                 }
-                write!(f, "\n  This is a defect of rollproof, not of the plan. Please report it with the scenario.")
+                write!(f, "\n  This is a bug in rollproof. Please report it and include the scenario.")
             }
         }
     }

@@ -22,21 +22,23 @@ pub(crate) fn explain(args: &Args, asked: &Explain, terminal: &mut Terminal) -> 
     let found: Json = serde_json::from_str(&result).map_err(|error| unusable(&folder, &error.to_string()))?;
     let (file, at) = match found.get("counterexample") {
         Some(Json::Object(_)) => ("counterexample.toml", &found["counterexample"]),
-        Some(_) => return Err(unusable(&folder, "this proof has no counterexample, so there is nothing to explain")),
+        Some(_) => {
+            return Err(unusable(&folder, "this proof found no counterexample, so there is no failure to explain"));
+        }
         None => ("scenario.toml", &found),
     };
     let (Some(seed), Some(digest)) = (at["seed"].as_u64(), at["digest"].as_str()) else {
-        return Err(unusable(&folder, "result.json has no seed or no digest"));
+        return Err(unusable(&folder, "result.json lacks the `seed` or `digest` field needed to replay the run"));
     };
     let plan = scenario::load(&folder.join(file), &[], None)
         .map_err(|refused| Failure::Refused { text: format!("{refused:#}"), problems: refused.records() })?;
     let watch = sim::Watch { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
     let finished = sim::run(&plan, seed, watch).map_err(|error| failure(&error, seed))?;
     if finished.outcome.digest != digest {
-        let help = "another version of the program made it; run it again";
+        let help = "the result was created by a different version of rollproof; run the scenario again";
         return Err(unusable(
             &folder,
-            &format!("the replay has digest {}, the result {digest}: {help}", finished.outcome.digest),
+            &format!("the replay has digest {}, but the saved result has {digest}: {help}", finished.outcome.digest),
         ));
     }
     let mut reasons = finished.outcome.reasons.clone();
@@ -76,6 +78,6 @@ fn read(path: &Path) -> Result<String, Failure> {
 }
 
 fn unusable(path: &Path, why: &str) -> Failure {
-    let help = "give a folder that `rollproof run` or `rollproof prove` has written";
+    let help = "pass an output directory written by `rollproof run` or `rollproof prove`";
     Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&path.to_string_lossy()), escaped(why)))
 }

@@ -20,7 +20,7 @@ use super::terminal::Terminal;
 pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -> Result<Exit, Failure> {
     if let Some(only) = asked.only.as_deref().filter(|only| experiments::find(only).is_none()) {
         let names: Vec<&str> = CATALOG.iter().map(|experiment| experiment.name).collect();
-        let help = format!("known are {}", names.join(", "));
+        let help = format!("valid experiments: {}", names.join(", "));
         return Err(Failure::unknown("experiment", only, &help));
     }
     let mut lines = lines(&asked.measured).map_err(|unreadable| unusable(&unreadable))?;
@@ -30,10 +30,14 @@ pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -
         return Err(unusable(&Unreadable(left_out)));
     }
     for problem in &left_out {
-        terminal.note(&escaped(&format!("left out: {}: {}", problem.place, problem.what)));
+        terminal.note(&escaped(&format!("skipped measurement at {}: {}", problem.place, problem.what)));
     }
     if cases.is_empty() {
-        return Err(Failure::Input("error: no line is of that experiment\n  help: leave --only out".to_owned()));
+        return Err(Failure::Input(
+            "error: there are no measurements for the selected experiment\n  help: omit --only, or pass other files \
+             with --measured"
+                .to_owned(),
+        ));
     }
     let progress = Counted::new("simulating", terminal.shows_progress());
     let jobs = asked.jobs.unwrap_or_default() as usize;
@@ -78,7 +82,9 @@ fn name_of(path: &Path) -> String {
 }
 
 fn text_of(path: &Path) -> Result<String, Problem> {
-    let problem = |what: String| Problem::new(&name_of(path), what, "give a readable file in the measured format");
+    let problem = |what: String| {
+        Problem::new(&name_of(path), what, "pass a readable file of measurements, with one JSON object per line")
+    };
     text(path).map_err(problem)
 }
 
@@ -91,7 +97,9 @@ fn failure(failed: Failed) -> Failure {
     match failed {
         Failed::NoScenario { .. } => Failure::Input(format!("error: {failed}")),
         Failed::Broken { seed, .. } => Failure::Internal { message: failed.to_string(), seed: Some(seed) },
-        Failed::Stopped => Failure::Interrupted("nothing was compared".to_owned()),
+        Failed::Stopped => {
+            Failure::Interrupted("the comparison with measurements did not finish; nothing was written".to_owned())
+        }
         Failed::Threads(_) => Failure::Internal { message: failed.to_string(), seed: None },
     }
 }

@@ -59,7 +59,7 @@ impl RunFolder {
         fs::create_dir_all(out).map_err(|error| Failure::output(out, &error))?;
         for folder in folders {
             if folder.is_symlink() {
-                return Err(Failure::output(*folder, &"it is a symbolic link"));
+                return Err(Failure::output(*folder, &"the path is a symbolic link, which rollproof does not follow"));
             }
             fs::create_dir_all(folder).map_err(|error| Failure::output(*folder, &error))?;
         }
@@ -117,11 +117,13 @@ impl RunFolder {
 
 /// The text of a file that another program, an editor or a shell may have saved: without the mark that some put before it.
 pub(crate) fn text(path: &Path) -> Result<String, String> {
-    let bytes = fs::read(path).map_err(|error| format!("it cannot be read: {error}"))?;
+    let bytes = fs::read(path).map_err(|error| format!("cannot read the file: {error}"))?;
     let text = match (utf16(&bytes), no_text(&bytes)) {
         (Some(text), _) => text,
         (None, Some((what, help))) => return Err(format!("{what}; {help}")),
-        (None, None) => String::from_utf8(bytes).map_err(|_| "it is no UTF-8 text; save it as UTF-8".to_owned())?,
+        (None, None) => {
+            String::from_utf8(bytes).map_err(|_| "the file is not valid UTF-8; save it as UTF-8".to_owned())?
+        }
     };
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }

@@ -16,7 +16,7 @@ pub(crate) fn guarded(seed: Option<u64>, work: impl FnOnce() -> Result<Exit, Fai
     let ended = catch_unwind(AssertUnwindSafe(work));
     set_hook(before);
     ended.unwrap_or_else(|_| {
-        let message = LAST.take().unwrap_or_else(|| "a panic in another thread".to_owned());
+        let message = LAST.take().unwrap_or_else(|| "a worker thread panicked".to_owned());
         Err(Failure::Internal { message, seed })
     })
 }

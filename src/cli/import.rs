@@ -29,7 +29,7 @@ pub(crate) fn import(args: &Args, asked: &Import, terminal: &mut Terminal) -> Re
     }
     let doubtful = imported.counts.guessed + imported.counts.lost + imported.messages.len();
     if asked.strict && doubtful > 0 {
-        terminal.note("--strict: not everything was taken from the files");
+        terminal.note("--strict failed: the import has warnings, assumed values or fields that are not simulated");
         return Ok(Exit::Refuted);
     }
     Ok(Exit::Holds)

@@ -25,7 +25,7 @@ pub(crate) fn keep(out: &Path) -> Result<(), Failure> {
     if fs::read_to_string(out.join(INDEX)).is_ok_and(|text| !text.starts_with(HEAD)) {
         return Ok(());
     }
-    let mut text = format!("{HEAD}\n| result | what was found |\n|---|---|\n");
+    let mut text = format!("{HEAD}\n| result | summary |\n|---|---|\n");
     for scenario in folders(out) {
         for result in folders(&scenario).into_iter().filter(|folder| is_result(folder)) {
             let Some(found) = first_line(&result.join(REPORT)) else { continue };

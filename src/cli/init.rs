@@ -22,7 +22,7 @@ pub(crate) fn init(asked: &Init, terminal: &mut Terminal) -> Result<Exit, Failur
         None => FIRST,
         Some(name) => match shipped::find(name) {
             Some(one) => one.text,
-            None => return Err(unknown("no scenario", name, shipped::meant(name), "rollproof list scenarios")),
+            None => return Err(unknown("built-in scenario", name, shipped::meant(name), "rollproof list scenarios")),
         },
     };
     if asked.file == Path::new("-") {
@@ -42,8 +42,8 @@ pub(crate) fn is_free(file: &Path) -> Result<(), Failure> {
         return Ok(());
     }
     let (what, help) = match file.is_dir() {
-        true => ("is a folder that is there already", "name a file in it, or another folder"),
-        false => ("is there already", "name another file, or delete that one to begin anew"),
+        true => ("already exists and is a directory", "choose a path that does not exist yet"),
+        false => ("already exists", "choose another file name, or delete the existing file"),
     };
     Err(Failure::Input(format!("error: `{}` {what}\n  help: {help}", escaped(&file.to_string_lossy()))))
 }
@@ -53,7 +53,7 @@ pub(crate) fn write(file: &Path, text: &str) -> Result<(), Failure> {
     is_free(file)?;
     let shown = file.to_string_lossy();
     let Some(name) = file.file_name().and_then(|name| name.to_str()) else {
-        return Err(Failure::Input(format!("error: `{}` is no name of a file", escaped(&shown))));
+        return Err(Failure::Input(format!("error: `{}` is not a valid file name", escaped(&shown))));
     };
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     fs::create_dir_all(folder).map_err(|error| Failure::output(folder, &error))?;

@@ -45,7 +45,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         let file = folder.map_err(Failure::clone).and_then(|folder| {
             let path = folder.join(NAME);
             if path.is_symlink() {
-                return Err(Failure::output(path, &"it is a symbolic link"));
+                return Err(Failure::output(path, &"the path is a symbolic link, which rollproof does not follow"));
             }
             let sound;
             (known, sound) = read(&std::fs::read_to_string(&path).unwrap_or_default(), asked);

@@ -50,7 +50,8 @@ pub(crate) fn lab(args: &Args, asked: &Labs, terminal: &mut Terminal) -> Result<
 }
 
 fn find(number: usize) -> Result<(usize, &'static Lab), Failure> {
-    let none = || Failure::Input(format!("error: there is no lab {number}\n  help: `rollproof lab` lists the labs"));
+    let none =
+        || Failure::Input(format!("error: there is no lab {number}\n  help: run `rollproof lab` to list the labs"));
     lab::find(number).map(|lab| (number, lab)).ok_or_else(none)
 }
 
@@ -59,11 +60,8 @@ fn start(number: usize, dir: &Path, form: Form, terminal: &mut Terminal) -> Resu
     // A student's work is never written over.
     if let Some(there) = [PLAN, ANSWERS].into_iter().find(|file| dir.join(file).symlink_metadata().is_ok()) {
         let shown = dir.join(there);
-        let help = "help: give another folder, or delete that file to begin anew";
-        return Err(Failure::Input(format!(
-            "error: `{}` is there already\n  {help}",
-            escaped(&shown.to_string_lossy())
-        )));
+        let help = "help: choose another directory, or delete that file to restart the lab";
+        return Err(Failure::Input(format!("error: `{}` already exists\n  {help}", escaped(&shown.to_string_lossy()))));
     }
     fs::create_dir_all(dir).map_err(|error| Failure::output(dir, &error))?;
     let folder = RunFolder::existing(dir);
@@ -133,13 +131,16 @@ impl Desk {
         let path = dir.join(PLAN);
         let shown = path.to_string_lossy();
         let text = fs::read_to_string(&path).map_err(|error| {
-            let help = "help: `rollproof lab start N DIR` puts one there";
+            let help = "help: run `rollproof lab start N DIR` to create the lab's files";
             Failure::Input(format!("error: cannot read `{}`: {error}\n  {help}", escaped(&shown)))
         })?;
         let plan = scenario::load(&path, &[], None).map_err(|problems| Failure::Input(format!("{problems:#}")))?;
         let (number, lab) = lab::of_plan(&plan.name).ok_or_else(|| {
-            let help = "help: its `name` says which lab it is; `rollproof lab start` makes a fresh one";
-            Failure::Input(format!("error: `{}` is no plan of a lab\n  {help}", escaped(&shown)))
+            let help = "help: restore the original `name` key, or start again with `rollproof lab start`";
+            Failure::Input(format!(
+                "error: the scenario name in `{}` does not match any lab\n  {help}",
+                escaped(&shown)
+            ))
         })?;
         let answers = if lab.questions.is_empty() { String::new() } else { given(&dir.join(ANSWERS))? };
         Ok(Desk { dir: dir.to_owned(), number, lab, text, plan, answers })

@@ -27,7 +27,7 @@ pub(crate) fn man(of: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Fai
             Some(found) => found.clone(),
             None => {
                 let names: Vec<&str> = all.get_subcommands().map(clap::Command::get_name).collect();
-                let help = format!("commands are {}", names.join(", "));
+                let help = format!("valid commands: {}", names.join(", "));
                 return Err(Failure::unknown("command", name, &help));
             }
         },

@@ -56,8 +56,8 @@ impl<T> Joined<T> {
             return Ok(self.found);
         }
         Err(Failure::Input(format!(
-            "error: the parts, such as `{}`, were made by another rollproof: {}\n  help: join them with that one, or run \
-             them again with this one",
+            "error: shard `{}` was created by a different version of rollproof: {}\n  help: merge the shards with \
+             that version, or run them again with this version",
             escaped(&self.folder.to_string_lossy()),
             differing(&self.question, question)
         )))
@@ -68,8 +68,10 @@ impl<T> Joined<T> {
 pub(crate) fn merge(args: &Args, asked: &Merge, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let parts = part::find(&asked.parts)?;
     let Some(first) = parts.first() else {
-        let help = "give the folders that `rollproof prove` or `compare` has written with --shard K/N --out DIR";
-        return Err(Failure::Input(format!("error: no whole part is there\n  help: {help}")));
+        let help = "pass the --out directories of `rollproof prove --shard K/N` or `rollproof compare --shard K/N`";
+        return Err(Failure::Input(format!(
+            "error: no completed shard found in the given directories\n  help: {help}"
+        )));
     };
     if let Some(other) = parts.iter().find(|part| part.question != first.question || part.note.of != first.note.of) {
         return Err(Failure::Input(mixed(first, other)));
@@ -96,7 +98,7 @@ fn missing(parts: &[Found]) -> Option<String> {
     let out = first.folder.ancestors().nth(2).filter(|out| *out != Path::new("")).unwrap_or(Path::new("."));
     let more = ["--shard", &shard, "--out", &out.to_string_lossy()].map(str::to_owned);
     Some(format!(
-        "error: of {} parts these are missing: {}\n  help: run them, such as `{}`",
+        "error: missing shards (of {} in total): {}\n  help: run each missing shard, starting with `{}`",
         first.note.of,
         missing.join(", "),
         escaped(&reproduce(&[first.note.words.as_slice(), &more].concat()))
@@ -106,12 +108,12 @@ fn missing(parts: &[Found]) -> Option<String> {
 /// What is said of parts that do not belong together.
 fn mixed(first: &Found, other: &Found) -> String {
     let why = match first.question == other.question {
-        true => format!("one is of {} parts, one of {}", first.note.of, other.note.of),
+        true => format!("the total shard counts differ ({} and {})", first.note.of, other.note.of),
         false => differing(&first.question, &other.question),
     };
     format!(
-        "error: `{}` and `{}` do not belong together: {why}\n  help: name the folders of one question, cut into one \
-         number of parts by one version of rollproof",
+        "error: cannot merge shards `{}` and `{}`: {why}\n  help: all shards must use the same scenario, options, \
+         shard count and rollproof version",
         escaped(&first.folder.to_string_lossy()),
         escaped(&other.folder.to_string_lossy()),
     )
@@ -121,9 +123,9 @@ fn mixed(first: &Found, other: &Found) -> String {
 fn differing(one: &str, other: &str) -> String {
     let [one, other] = [one, other].map(|text| serde_json::from_str::<Map<String, Value>>(text).unwrap_or_default());
     if one.contains_key("plans") != other.contains_key("plans") {
-        return "one is a proof, one a comparison".to_owned();
+        return "one shard is from `prove` and the other from `compare`".to_owned();
     }
     let keys: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
     let differ = keys.into_iter().filter(|key| one.get(*key) != other.get(*key));
-    format!("they differ in {}", differ.map(|key| escaped(key).into_owned()).collect::<Vec<_>>().join(", "))
+    format!("these inputs differ: {}", differ.map(|key| escaped(key).into_owned()).collect::<Vec<_>>().join(", "))
 }

@@ -80,7 +80,8 @@ pub(crate) fn keep(
     folder.write(NOTE, json::render(&note).as_bytes())?;
     let path = folder.path().to_string_lossy().into_owned();
     terminal.print(&format!(
-        "part {} of {} is done: {done} in {}\n`rollproof merge` joins the parts\n",
+        "shard {} of {} finished: {done} saved in {}\nrun `rollproof merge` to combine the shards when all have \
+         finished\n",
         part.number,
         part.of,
         escaped(&path)
@@ -102,7 +103,7 @@ pub(crate) fn find(folders: &[PathBuf]) -> Result<Vec<Found>, Failure> {
 /// What is said of a part's file that cannot be used.
 pub(crate) fn unusable(file: &Path) -> Failure {
     Failure::Input(format!(
-        "error: `{}` is no file of a part that this program can read\n  help: run that part again",
+        "error: shard file `{}` is damaged or from an incompatible version of rollproof\n  help: run that shard again",
         escaped(&file.to_string_lossy())
     ))
 }

@@ -89,7 +89,8 @@ impl Source {
             count => format!(", {count} warnings"),
         };
         let line = imported.line();
-        terminal.note(&format!("imported: {line}{doubts}\n  `{}` tells where each is from", escaped(&command)));
+        terminal
+            .note(&format!("imported: {line}{doubts}\n  run `{}` to see the source of each value", escaped(&command)));
         Ok(Source::Manifests(imported.scenario))
     }
 
@@ -143,7 +144,7 @@ impl Source {
         let meant = if Path::new(&file).is_file() { Some(file) } else { hidden(path) };
         match meant.or_else(|| shipped::meant(&name).map(str::to_owned)) {
             Some(meant) => format!("  help: did you mean `{}`?\n", escaped(&meant)),
-            None => "  help: `rollproof list scenarios` names those that are there\n".to_owned(),
+            None => "  help: run `rollproof list scenarios` to see the available scenarios\n".to_owned(),
         }
     }
 }
@@ -157,9 +158,10 @@ fn hidden(path: &Path) -> Option<String> {
 fn target(to: &str) -> Result<String, Failure> {
     match import::version(to) {
         Some(version) => Ok(format!("cluster.version.to=\"{version}\"")),
-        None => {
-            Err(Failure::Input(format!("error: `{}` is no version\n  help: write it as 1.34 or 1.34.2", escaped(to))))
-        }
+        None => Err(Failure::Input(format!(
+            "error: `{}` is not a valid Kubernetes version for --to\n  help: use a version such as 1.34 or 1.34.2",
+            escaped(to)
+        ))),
     }
 }
 

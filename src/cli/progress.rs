@@ -26,7 +26,7 @@ impl Counted {
     pub(crate) fn new(what: &'static str, shown: bool) -> Counted {
         let target = if shown { ProgressDrawTarget::stderr_with_hz(RATE) } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(None, target);
-        if let Ok(style) = ProgressStyle::with_template("{msg} [{bar:40}] {pos} of {len} ({elapsed} passed)") {
+        if let Ok(style) = ProgressStyle::with_template("{msg} [{bar:40}] {pos} of {len} ({elapsed} elapsed)") {
             bar.set_style(style);
         }
         bar.set_message(what);
@@ -90,7 +90,7 @@ impl Told {
             // What remains of another stage says nothing of this one.
             (course.begun, course.pace) = (passed, Pace::default());
             course.stage = Some((what.to_owned(), figures));
-            if let Ok(style) = ProgressStyle::with_template(&format!("{what}{figures} ({{elapsed}} passed{{msg}}")) {
+            if let Ok(style) = ProgressStyle::with_template(&format!("{what}{figures} ({{elapsed}} elapsed{{msg}}")) {
                 self.bar.set_style(style);
             }
         }
@@ -124,7 +124,7 @@ impl Course {
     /// What stands behind the time that has passed: how long the rest of the stage takes; on a line of its own, what is
     /// known.
     fn says(&self, of: u64) -> String {
-        let left = self.pace.left(of).map(|left| format!(", ~{:#} to go", HumanDuration(left)));
+        let left = self.pace.left(of).map(|left| format!(", ~{:#} left", HumanDuration(left)));
         let known = self.known.as_ref().map(|known| format!("\n  {known}"));
         format!("{}){}", left.unwrap_or_default(), known.unwrap_or_default())
     }
@@ -156,12 +156,12 @@ impl Progress {
         if !self.shown || self.since.elapsed() < PATIENCE {
             return;
         }
-        self.bar.get_or_init(|| self.start()).set_message(format!("{}: at {}", self.what, clock(seconds)));
+        self.bar.get_or_init(|| self.start()).set_message(format!("{}: simulated time {}", self.what, clock(seconds)));
     }
 
     fn start(&self) -> ProgressBar {
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(RATE));
-        if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed} passed)") {
+        if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed} elapsed)") {
             bar.set_style(style);
         }
         bar.with_elapsed(self.since.elapsed())

@@ -69,14 +69,20 @@ pub(crate) fn prove_with(
     answer::warn(terminal, journal.kept());
     journal.join(found.unwrap_or_default());
     if journal.count() > 0 {
-        terminal.note(&format!("goes on where an earlier proof was; batches known: {}", journal.count()));
+        terminal.note(&format!("resuming an earlier proof; batches of runs already completed: {}", journal.count()));
     }
     let folder =
         folder.and_then(|folder| folder.write(plan::KEPT, scenario::document(&plan).as_bytes()).map(|()| folder));
     let mut proof = search(&plan, &ask, asked, terminal, &mut journal)?;
     if let Some(part) = asked.shard {
         let words = again(&plan::given(&asked.plan), asked);
-        return part::keep(&folder?, part, (words, &[&plan]), &format!("{} batches", proof.batches.len()), terminal);
+        return part::keep(
+            &folder?,
+            part,
+            (words, &[&plan]),
+            &format!("{} batches of runs", proof.batches.len()),
+            terminal,
+        );
     }
     // With a fault, what helps depends on which; without one, it is the plan's own matter.
     if let Some(found) = proof.counterexample.as_ref().filter(|found| found.faults == 0) {
@@ -123,13 +129,13 @@ fn written(
 fn ask(asked: &Prove) -> Result<Ask, Failure> {
     let unknown = |error: &dyn std::fmt::Display, nearest: Option<&str>, list: &str| {
         let help = nearest.map_or_else(
-            || format!("`rollproof list {list}` shows what there is"),
+            || format!("run `rollproof list {list}` to see the valid names"),
             |name| format!("did you mean `{name}`?"),
         );
         Failure::Input(format!("error: {}\n  help: {help}", escaped(&error.to_string())))
     };
     let kinds = ask::kinds(&asked.kinds).map_err(|error| unknown(&error, error.nearest, "faults"))?;
-    let laws = ask::laws(&asked.laws).map_err(|error| unknown(&error, error.nearest, "laws"))?;
+    let laws = ask::laws(&asked.laws).map_err(|error| unknown(&error, error.nearest, "invariants"))?;
     let ask = Ask {
         faults: asked.faults,
         kinds,
@@ -207,7 +213,7 @@ fn search(
         let mut work = Work { jobs, progress: &told, stop: &stop, over: &over, journal };
         prove::prove_within(plan, ask, manner(asked), &mut work).map_err(|failed| match failed {
             Failed::Stopped => {
-                Failure::Interrupted("finished batches are kept; the same command goes on from there".to_owned())
+                Failure::Interrupted("progress is saved; run the same command again to resume the proof".to_owned())
             }
             failed => failure(failed),
         })
@@ -229,7 +235,7 @@ pub(crate) fn failure(failed: Failed) -> Failure {
             Failure::Internal { message: format!("{why}{with}"), seed: Some(seed) }
         }
         Failed::Limit { .. } => Failure::Undecided(failed.to_string()),
-        Failed::Stopped => Failure::Interrupted("it had come to no result yet".to_owned()),
+        Failed::Stopped => Failure::Interrupted("the simulation stopped before it produced a result".to_owned()),
         Failed::Journal(why) => Failure::output(super::journal::NAME, &why),
         _ => Failure::Internal { message: failed.to_string(), seed: None },
     }

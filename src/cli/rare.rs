@@ -22,15 +22,18 @@ pub(crate) fn rare(args: &Args, asked: &Rare, terminal: &mut Terminal) -> Result
         let help = match &none {
             NoDistance::Unknown { nearest: Some(meant), .. } => format!("did you mean `{}`?", escaped(meant)),
             NoDistance::Unknown { nearest: None, .. } => {
-                "write `etcd-quorum`, or `ready:` and an app's name".to_owned()
+                "use --of etcd-quorum, or --of ready:NAME with the name of a workload".to_owned()
             }
-            NoDistance::Hidden { .. } => "ask for `ready:` and an app's name".to_owned(),
+            NoDistance::Hidden { .. } => "use --of ready:NAME with the name of a workload instead".to_owned(),
         };
         Failure::Input(format!("error: {}\n  help: {help}", escaped(&none.to_string())))
     })?;
     if !has_rates(&plan) {
-        let help = "give a [[fault]] a mean time between failures, such as target = \"each\", every = \"90d\"";
-        return Err(Failure::Input(format!("error: no fault of this scenario comes by a rate\n  help: {help}")));
+        let help = "add a [[fault]] with a mean time between failures, such as target = \"each\", every = \"90d\"";
+        return Err(Failure::Input(format!(
+            "error: `rare` needs a randomly recurring fault, but no fault in this scenario sets `every`\n  help: \
+             {help}"
+        )));
     }
     let Rare { effort, replicates, confidence, bound, .. } = *asked;
     let ask = RareAsk { distance, effort, replicates, confidence, bound };

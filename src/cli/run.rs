@@ -30,14 +30,17 @@ pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exi
     }
     if args.verbose {
         terminal.note(&format!("scenario {} {}, seed {}", text_of(&plan.name), text_of(&plan.hash), run.seed));
-        terminal.note(&format!("threads: one, as for every single seed ({} asked for)", run.jobs.unwrap_or(1)));
+        terminal
+            .note(&format!("threads: 1 ({} requested; a single run always uses one thread)", run.jobs.unwrap_or(1)));
     }
     let pods: u64 = plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
     let trace = pods <= PODS_WITH_HISTORY || !run.write.is_empty();
     if !trace {
         let most = rollproof::report::figures::count(PODS_WITH_HISTORY);
-        terminal.note(&format!("note: no history is kept of more than {most} pods, so no causes and no drawings"));
-        terminal.note("  help: with --write markdown it is kept, in some 2 KB of memory for each pod");
+        terminal.note(&format!(
+            "note: event tracing is off above {most} pods, so the report has no causal chains or charts"
+        ));
+        terminal.note("  help: pass --write markdown to turn tracing on; it needs about 2 KB of memory per pod");
     }
     let progress = Progress::new("simulating", terminal.shows_progress());
     let report = |seconds: f64| progress.set(seconds);
@@ -51,7 +54,7 @@ pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exi
     let command = written.clone().ok().flatten().unwrap_or_else(|| command(&plan::given(&run.plan), run.seed));
     if args.verbose {
         let outcome = &finished.outcome;
-        terminal.note(&format!("{} events, digest {}", outcome.events, outcome.digest));
+        terminal.note(&format!("simulated {} events; run digest {}", outcome.events, outcome.digest));
     }
     let style = Style { color: terminal.color(), command };
     let page = |on: &Terminal| text::render_for(&finished.outcome, finished.trace.as_ref(), &style, on.read());
@@ -81,7 +84,9 @@ pub(crate) fn failure(error: &sim::InternalError, seed: u64) -> Failure {
         }
         sim::InternalError::Stopped { at } => {
             let at = clock(at.secs_f64());
-            Failure::Interrupted(format!("seed {seed} had come to {at} of simulated time; nothing was written"))
+            Failure::Interrupted(format!(
+                "the run with seed {seed} stopped at simulated time {at}; no files were written"
+            ))
         }
         sim::InternalError::Broken { .. } => Failure::Internal { message: error.to_string(), seed: Some(seed) },
     }

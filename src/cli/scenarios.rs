@@ -23,7 +23,8 @@ pub(super) fn shelf(columns: usize) -> Vec<Thing> {
     things.extend(folders.iter().filter(|(_, inside)| !inside.is_empty()).map(|(folder, inside)| {
         let name = format!("{}/", escaped(folder));
         let about = format!("{} more scenarios: `rollproof show {name}` lists them", inside.len());
-        let manual = format!("{name}: `rollproof run {name}NAME` runs one\n\n{}", lines(inside, columns));
+        let manual =
+            format!("{name}: run one of these scenarios with `rollproof run {name}NAME`\n\n{}", lines(inside, columns));
         Thing { name, about, manual }
     }));
     things
@@ -60,7 +61,7 @@ pub(super) fn find(name: &str, columns: usize) -> Option<Thing> {
         Source::Shipped(one) => {
             // Each on a line of its own, to be copied.
             let name = one.name;
-            let way = format!("\nRun it:        rollproof run {name}\nGet its file:  rollproof init --from {name}\n");
+            let way = format!("\nRun it:        rollproof run {name}\nSave a copy:   rollproof init --from {name}\n");
             (one.text.to_owned(), name.to_owned(), way)
         }
         Source::Stdin(_) | Source::Manifests(_) => return None,

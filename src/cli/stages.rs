@@ -76,8 +76,12 @@ fn refuted(by: &Witness) -> String {
         kind.map(|(_, kind)| escaped(kind.trim_matches('"')).into_owned())
     };
     let kinds: Vec<String> = by.faults.iter().filter_map(kind).collect();
-    let with = if kinds.is_empty() { "without a fault".to_owned() } else { format!("with {}", kinds.join(" + ")) };
-    format!("refuted already: {} is broken {with}", escaped(&by.law))
+    let with = if kinds.is_empty() {
+        "with no fault injected".to_owned()
+    } else {
+        format!("with fault {}", kinds.join(" + "))
+    };
+    format!("already refuted: invariant {} is violated {with}", escaped(&by.law))
 }
 
 #[cfg(test)]
@@ -118,14 +122,13 @@ mod tests {
             &ask,
             &mut Work { jobs: 2, progress: &told, stop: &stop, over: &|| false, journal: &mut NoJournal },
         );
-        assert_eq!(
-            proof.expect("a proof").finding.split(',').next(),
-            Some("nothing found against it with up to 2 faults")
-        );
+        let proof = proof.expect("a proof");
+        let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
+        assert_eq!(proof.finding, format!("no invariant was violated in {runs} runs with up to 2 injected faults"));
         let heard = heard.into_inner().expect("nobody panics");
         let names: Vec<&str> = heard.keys().map(String::as_str).collect();
-        let seeds = ["seeds with 1 fault", "seeds with 2 faults", "seeds without a fault"];
-        assert_eq!(names, [&["pairs of faults"], &seeds[..], &["single faults"]].concat());
+        let seeds = ["random runs with 1 fault", "random runs with 2 faults", "random runs without faults"];
+        assert_eq!(names, [&["injecting fault pairs", "injecting single faults"], &seeds[..]].concat());
         for (name, told) in &heard {
             assert!(told.is_sorted(), "{name} never goes back: {told:?}");
         }
@@ -149,8 +152,8 @@ mod tests {
             exposed_ns: 0,
             ordinary: None,
         };
-        assert_eq!(refuted(&by(vec![])), "refuted already: no-loss is broken without a fault");
+        assert_eq!(refuted(&by(vec![])), "already refuted: invariant no-loss is violated with no fault injected");
         let two = refuted(&by(vec![fault("api-cut"), fault("node-power-off")]));
-        assert_eq!(two, "refuted already: no-loss is broken with api-cut + node-power-off");
+        assert_eq!(two, "already refuted: invariant no-loss is violated with fault api-cut + node-power-off");
     }
 }

@@ -17,7 +17,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// times the size of a scenario.
 pub(crate) fn read(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
     if io::stdin().is_terminal() {
-        terminal.note("reading the scenario from this terminal; Ctrl-D ends it");
+        terminal.note("reading the scenario from standard input; press Ctrl-D to finish");
     }
     let (sender, receiver) = channel();
     // In a thread of its own, because a signal does not end a read.
@@ -33,9 +33,11 @@ pub(crate) fn read(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
     loop {
         match receiver.recv_timeout(LOOK_EVERY) {
             Ok(Ok(bytes)) => return Ok(bytes),
-            Ok(Err(error)) => return Err(Failure::Input(format!("<stdin>: error: cannot read it: {error}"))),
+            Ok(Err(error)) => {
+                return Err(Failure::Input(format!("<stdin>: error: cannot read standard input: {error}")));
+            }
             Err(RecvTimeoutError::Timeout) if !terminal.interrupt().happened() => {}
-            Err(_) => return Err(Failure::Interrupted("the scenario was still being read".to_owned())),
+            Err(_) => return Err(Failure::Interrupted("stopped while reading standard input".to_owned())),
         }
     }
 }

@@ -20,14 +20,14 @@ pub(super) fn proof_format(name: &str) -> Result<&'static Format, String> {
 fn format_among(name: &str, has: impl Fn(&Format) -> bool) -> Result<&'static Format, String> {
     let names = formats::CATALOG.iter().filter(|format| has(format)).map(|format| format.name);
     let names = names.collect::<Vec<_>>().join(", ");
-    formats::find(name).filter(|format| has(format)).ok_or_else(|| format!("formats are {names}"))
+    formats::find(name).filter(|format| has(format)).ok_or_else(|| format!("valid formats for this command: {names}"))
 }
 
 /// A share, above 0 and below 1.
 pub(super) fn share(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(share) if share > 0.0 && share < 1.0 => Ok(share),
-        Ok(_) | Err(_) => Err("it must be above 0 and below 1, such as 0.001".to_owned()),
+        Ok(_) | Err(_) => Err("expected a number greater than 0 and less than 1, such as 0.001".to_owned()),
     }
 }
 
@@ -35,7 +35,9 @@ pub(super) fn share(text: &str) -> Result<f64, String> {
 pub(super) fn per_hour(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate > 0.0 && rate <= RATE_MAX => Ok(rate),
-        Ok(_) | Err(_) => Err(format!("it must be above 0 and at most {RATE_MAX}, such as 0.1")),
+        Ok(_) | Err(_) => {
+            Err(format!("expected a number of faults per hour greater than 0 and at most {RATE_MAX}, such as 0.1"))
+        }
     }
 }
 
@@ -43,7 +45,7 @@ pub(super) fn per_hour(text: &str) -> Result<f64, String> {
 pub(super) fn times(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(times) if (0.001..=1000.0).contains(&times) => Ok(times),
-        Ok(_) | Err(_) => Err("it must be between 0.001 and 1000, such as 3".to_owned()),
+        Ok(_) | Err(_) => Err("expected a load multiplier between 0.001 and 1000, such as 3".to_owned()),
     }
 }
 
@@ -52,6 +54,6 @@ pub(super) fn part(text: &str) -> Result<Part, String> {
     let numbers = text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
     match numbers {
         Some((number, of)) if (1..=of).contains(&number) && of <= PARTS_MAX => Ok(Part { number, of }),
-        _ => Err(format!("write the part and their number, such as 2/4; at most {PARTS_MAX}")),
+        _ => Err(format!("expected K/N for shard K of N, such as 2/4, with N at most {PARTS_MAX}")),
     }
 }

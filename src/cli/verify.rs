@@ -21,7 +21,7 @@ use super::terminal::Terminal;
 pub(crate) fn verify(args: &Args, asked: &Verify, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let name = asked.certificate.to_string_lossy().into_owned();
     let unusable = |why: String| {
-        let help = "give a certificate.json that `rollproof prove` of this version has written";
+        let help = "pass a certificate.json written by `rollproof prove` with this version of rollproof";
         Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&name), escaped(&why)))
     };
     let text = text(&asked.certificate).map_err(unusable)?;
@@ -30,7 +30,7 @@ pub(crate) fn verify(args: &Args, asked: &Verify, terminal: &mut Terminal) -> Re
     let question = if is_older { certificate.question_anew(&Own::default()) } else { certificate.question() };
     let (plan, ask) = question.map_err(|why| unusable(why.to_string()))?;
     if let Some(why) = certificate.forged(&plan) {
-        return told(args, terminal, &certificate, &plan.name, "nothing run again", (0, 0), Some(&why));
+        return told(args, terminal, &certificate, &plan.name, "no runs were repeated", (0, 0), Some(&why));
     }
     let progress = Told::new(terminal.shows_progress());
     let stages = Stages::of(&ask);
@@ -55,17 +55,19 @@ pub(crate) fn verify(args: &Args, asked: &Verify, terminal: &mut Terminal) -> Re
         (_, Err(stopped @ (Failed::Stopped | Failed::Threads(_) | Failed::Journal(_)))) => {
             return Err(failure(stopped));
         }
-        (Some(batch), _) => Some(format!("batch {batch} finds something else")),
+        (Some(batch), _) => {
+            Some(format!("running batch {batch} again gives a different result than the certificate records"))
+        }
         // What was run again agrees, so it is a batch that was not which holds a run that nobody can repeat.
         (None, Err(Failed::Broken { why, .. })) if asked.every > 1 => {
-            Some(format!("a run of it does not replay: {why}"))
+            Some(format!("a run recorded in the certificate cannot be reproduced: {why}"))
         }
         (None, Err(broken)) => return Err(failure(broken)),
         (None, Ok(again)) => certificate.disagreement(&again),
     };
     let (batches, runs) = (verifier.again, verifier.runs);
     let all = count(certificate.batches.len() as u64);
-    let how = format!("{} of {all} batches run again, {}", count(batches), counted(runs, "run"));
+    let how = format!("repeated {} of {all} batches, {}", count(batches), counted(runs, "run"));
     told(args, terminal, &certificate, &plan.name, &how, (batches, runs), wrong.as_deref())
 }
 
@@ -74,7 +76,7 @@ fn anew(args: &Args, terminal: &mut Terminal, certificate: &Certificate, proof: 
     let runs = proof.stages.iter().map(|stage| stage.tally.runs).sum();
     let (theirs, own) = (&certificate.model_version, &proof.model_version);
     let how = format!(
-        "made with version {} of the model, which version {own} corrects: asked anew, {}",
+        "created with model version {}, so the proof was repeated with version {own}: {}",
         escaped(theirs),
         counted(runs, "run")
     );
@@ -102,8 +104,8 @@ fn told(
             terminal.print(&format!("{page:#}\n"))?;
         }
         Form::Text => terminal.print_line(&match wrong {
-            None if certificate.verdict == "holds" => format!("✓ THE CERTIFICATE HOLDS: {plan} holds ({how})"),
-            None => format!("✓ THE CERTIFICATE HOLDS: {plan} is {} ({how})", certificate.verdict),
+            None if certificate.verdict == "holds" => format!("✓ THE CERTIFICATE HOLDS: scenario {plan} holds ({how})"),
+            None => format!("✓ THE CERTIFICATE HOLDS: scenario {plan} is {} ({how})", certificate.verdict),
             Some(why) => format!("✗ THE CERTIFICATE DOES NOT HOLD: {why} ({how})"),
         })?,
     }

@@ -57,27 +57,28 @@ impl Ask {
     pub fn mistake(&self) -> Option<String> {
         let share = |share: f64| share > 0.0 && share < 1.0;
         if self.faults > FAULTS_MAX {
-            return Some(format!("{} faults at once are more than {FAULTS_MAX}", self.faults));
+            return Some(format!("--faults must be at most {FAULTS_MAX}, but is {}", self.faults));
         }
         if !(1..=SEEDS_MAX).contains(&self.seeds) {
-            return Some(format!("{} seeds are not between 1 and {SEEDS_MAX}", self.seeds));
+            return Some(format!("--seeds must be between 1 and {SEEDS_MAX}, but is {}", self.seeds));
         }
         if !share(self.bound) {
-            return Some(format!("a bound of {} is not above 0 and below 1", self.bound));
+            return Some(format!("--bound must be greater than 0 and less than 1, but is {}", self.bound));
         }
         if let Some(rate) = self.faults_per_hour.filter(|rate| !(*rate > 0.0 && *rate <= RATE_MAX)) {
-            return Some(format!("{rate} faults an hour are not above 0 and at most {RATE_MAX}"));
+            return Some(format!("--faults-per-hour must be greater than 0 and at most {RATE_MAX}, but is {rate}"));
         }
         if self.faults_per_hour.is_some() && self.faults == 0 {
-            return Some("numbers of faults are weighed from one on; ask for --faults 1 or more".to_owned());
+            return Some("--faults-per-hour cannot be used with --faults 0; set --faults to 1 or more".to_owned());
         }
-        (!share(self.confidence)).then(|| format!("a confidence of {} is not above 0 and below 1", self.confidence))
+        (!share(self.confidence))
+            .then(|| format!("--confidence must be greater than 0 and less than 1, but is {}", self.confidence))
     }
 }
 
 /// No kind and no set of kinds has this name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no kind of fault and no set of kinds is called `{name}`")]
+#[error("unknown fault kind or fault set `{name}`")]
 pub struct UnknownKind {
     /// The name that was asked for.
     pub name: String,
@@ -87,7 +88,7 @@ pub struct UnknownKind {
 
 /// No law has this name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no law is called `{name}`")]
+#[error("unknown invariant `{name}`")]
 pub struct UnknownLaw {
     /// The name that was asked for.
     pub name: String,

@@ -116,8 +116,8 @@ impl Accepted {
     pub fn worse(&self, now: &Accepted) -> Vec<String> {
         let mut lines = Vec::new();
         if now.refuted && !self.refuted {
-            let before = if self.unfinished { "not refuted when its time was over" } else { "held" };
-            lines.push(format!("the plan: {before}, now refuted"));
+            let before = if self.unfinished { "not refuted within the time budget" } else { "was HOLDS" };
+            lines.push(format!("verdict: {before}, now REFUTED"));
         }
         if self.unfinished {
             return lines;
@@ -126,18 +126,21 @@ impl Accepted {
             lines.push(format!("requests lost in the worst run: was {}, now {}", self.lost, now.lost));
         }
         if now.exposed_s > self.exposed_s {
-            lines.push(format!("exposed in the worst run: was {:.3} s, now {:.3} s", self.exposed_s, now.exposed_s));
+            lines.push(format!(
+                "time at risk of dropping requests in the worst run: was {:.3} s, now {:.3} s",
+                self.exposed_s, now.exposed_s
+            ));
         }
         for (faults, count) in &now.refuting {
             let before = self.refuting.get(faults).copied().unwrap_or(0);
             if *count > before {
-                lines.push(format!("refuting runs with {faults} faults: were {before}, now {count}"));
+                lines.push(format!("failing runs with {faults} injected fault(s): was {before}, now {count}"));
             }
         }
         if let (Some(before), Some(margin)) = (self.margin, now.margin)
             && margin < before
         {
-            lines.push(format!("etcd members to spare at worst: was {before}, now {margin}"));
+            lines.push(format!("lowest etcd failure tolerance: was {before}, now {margin}"));
         }
         lines
     }
@@ -195,7 +198,7 @@ mod tests {
         let lines = accepted().worse(&worse);
         assert_eq!(lines.len(), 5, "{lines:?}");
         let unfinished = Accepted { unfinished: true, ..accepted() };
-        assert_eq!(unfinished.worse(&worse), ["the plan: not refuted when its time was over, now refuted"]);
+        assert_eq!(unfinished.worse(&worse), ["verdict: not refuted within the time budget, now REFUTED"]);
         let refuted = Accepted { refuted: true, ..unfinished };
         assert!(refuted.worse(&worse).is_empty(), "it had not come to the rest");
         assert!(lines.contains(&"requests lost in the worst run: was 0, now 12".to_owned()));

@@ -28,7 +28,7 @@ pub enum Failed {
         never_healthy: bool,
     },
     /// A run would need more events than it may have.
-    #[error("a run needs more than the {events} events of `limits.events` (seed {seed})")]
+    #[error("the run with seed {seed} exceeded the limit of {events} simulation events; raise `limits.events`")]
     Limit {
         /// As many.
         events: u64,
@@ -36,13 +36,13 @@ pub enum Failed {
         seed: u64,
     },
     /// It was stopped; what was finished is in the journal.
-    #[error("stopped")]
+    #[error("the simulation was interrupted")]
     Stopped,
     /// The time that was given was over in the middle of a batch.
-    #[error("the time is over")]
+    #[error("the time budget ran out")]
     Over,
     /// The operating system gave no threads.
-    #[error("no threads: {0}")]
+    #[error("cannot start worker threads: {0}")]
     Threads(String),
     /// The journal could not be written.
     #[error("{0}")]
@@ -287,5 +287,5 @@ pub(crate) fn caught<R>(
 /// What a panic said.
 fn said(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-    text.unwrap_or("a panic without words").to_owned()
+    text.unwrap_or("panic without a message").to_owned()
 }

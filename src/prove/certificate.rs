@@ -136,7 +136,7 @@ pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
 }
 
 fn other(what: &str, own: &str, theirs: &str) -> Unusable {
-    Unusable(format!("it was made with {what} {theirs}, and this program has {own}"))
+    Unusable(format!("the proof certificate has {what} {theirs}, but this build of rollproof has {own}"))
 }
 
 impl Certificate {
@@ -173,14 +173,17 @@ impl Certificate {
     pub fn question_anew(&self, own: &Own) -> Result<(Scenario, Ask), Unusable> {
         let samplers: String = crate::engine::fingerprint().iter().map(|byte| format!("{byte:02x}")).collect();
         if self.schema != SCHEMA {
-            return Err(other("schema", &SCHEMA.to_string(), &self.schema.to_string()));
+            return Err(other("schema version", &SCHEMA.to_string(), &self.schema.to_string()));
         }
         if self.samplers != samplers {
-            return Err(other("samplers", &samplers, &self.samplers));
+            return Err(other("random sampler fingerprint", &samplers, &self.samplers));
         }
         let known = names_of(own);
         if let Some(unknown) = self.asked.own.iter().find(|name| !known.contains(name)) {
-            return Err(Unusable(format!("`{unknown}` is known only to the program that made it")));
+            return Err(Unusable(format!(
+                "the proof certificate uses the custom extension `{unknown}`; verify it with the program that \
+                 created it"
+            )));
         }
         let plan = scenario::parse_with("certificate.toml", &self.scenario, (&[], None), own);
         let plan = plan.map_err(|refused| Unusable(refused.to_string()))?;
@@ -237,7 +240,12 @@ impl Certificate {
             scenario::hash_of(&table)
         };
         let differs = plan.hash != self.hash && unnamed() != self.hash;
-        differs.then(|| format!("it is about a scenario of hash {}, and the one it holds has {}", self.hash, plan.hash))
+        differs.then(|| {
+            format!(
+                "the certificate records scenario hash {}, but its embedded scenario has hash {}",
+                self.hash, plan.hash
+            )
+        })
     }
 
     /// The other answer that this model gives to the question of an older one, if it is another.
@@ -245,25 +253,39 @@ impl Certificate {
         let corrected = self.verdict != name(anew.verdict);
         corrected.then(|| {
             let own = name(anew.verdict);
-            format!("it says {}, and version {} of the model says {own}", self.verdict, anew.model_version)
+            format!(
+                "the certificate's verdict is `{}`, but model version {} gives `{own}`",
+                self.verdict, anew.model_version
+            )
         })
     }
 
     /// What does not agree between this and a proof made again.
     pub fn disagreement(&self, again: &Proof) -> Option<String> {
         if self.verdict != name(again.verdict) {
-            return Some(format!("it says {}, and its batches say {}", self.verdict, name(again.verdict)));
+            return Some(format!(
+                "the certificate's verdict is `{}`, but its batches of runs give `{}`",
+                self.verdict,
+                name(again.verdict)
+            ));
         }
         if self.digest != again.digest {
-            return Some(format!("its digest is {}, and that of its runs {}", self.digest, again.digest));
+            return Some(format!(
+                "the certificate records digest {}, but its runs give digest {}",
+                self.digest, again.digest
+            ));
         }
         let (mut own, mut made) = (self.batches.iter(), again.batches.iter());
         loop {
             match (own.next(), made.next()) {
                 (None, None) => return None,
                 (Some((name, own)), Some((made_name, made))) if name == made_name && own.has_same_results(made) => {}
-                (Some((own, _)), _) => return Some(format!("the search makes no batch {own} in this place")),
-                (None, Some((made, _))) => return Some(format!("it lacks the batch {made}")),
+                (Some((own, _)), _) => {
+                    return Some(format!(
+                        "the certificate lists batch {own}, which the repeated proof does not produce at that position"
+                    ));
+                }
+                (None, Some((made, _))) => return Some(format!("batch {made} is missing from the certificate")),
             }
         }
     }
@@ -272,7 +294,8 @@ impl Certificate {
 /// What no batch of any search can say.
 fn unsound(name: &str, tally: &Tally) -> Option<String> {
     let most = tally.refuted.saturating_add(tally.undecided);
-    (most > tally.runs).then(|| format!("batch {name} has {} runs and more answers", tally.runs))
+    (most > tally.runs)
+        .then(|| format!("batch {name} of the proof certificate records more results than its {} runs", tally.runs))
 }
 
 /// Batches of a certificate, of which each n-th is run again and compared.

@@ -39,45 +39,77 @@ pub const NO_CLIENTS: &str = "no-clients";
 
 /// All rules.
 pub static CATALOG: &[Rule] = &[
-    Rule { name: NO_CLIENTS, about: "There are apps, and nobody sends them requests.", look: no_clients },
+    Rule { name: NO_CLIENTS, about: "The scenario has workloads but no client traffic.", look: no_clients },
     Rule {
         name: "no-pre-stop",
-        about: "An app that stops listening at SIGTERM has no preStop hook.",
+        about: "A workload that stops listening on SIGTERM has no preStop hook.",
         look: no_pre_stop,
     },
-    Rule { name: "pre-stop-fills-grace", about: "A preStop hook lasts as long as the grace period.", look: pre_stop },
-    Rule { name: "ignores-sigterm", about: "An app ignores SIGTERM and is killed.", look: ignores_sigterm },
-    Rule { name: "single-replica", about: "An app with traffic has one replica.", look: single_replica },
     Rule {
-        name: "no-budget",
-        about: "An app with several replicas, which drains evict, has no budget.",
-        look: no_budget,
+        name: "pre-stop-fills-grace",
+        about: "A preStop hook uses up the whole termination grace period.",
+        look: pre_stop,
     },
-    Rule { name: "budget-allows-nothing", about: "A budget never allows an eviction.", look: budget_allows_nothing },
-    Rule { name: "budget-allows-all", about: "A budget lets all pods of an app go at once.", look: budget_allows_all },
+    Rule {
+        name: "ignores-sigterm",
+        about: "A workload ignores SIGTERM, so the kubelet kills it with SIGKILL.",
+        look: ignores_sigterm,
+    },
+    Rule {
+        name: "single-replica",
+        about: "A workload that receives traffic has only one replica.",
+        look: single_replica,
+    },
+    Rule { name: "no-budget", about: "A workload with several replicas has no PodDisruptionBudget.", look: no_budget },
+    Rule {
+        name: "budget-allows-nothing",
+        about: "A PodDisruptionBudget blocks every eviction.",
+        look: budget_allows_nothing,
+    },
+    Rule {
+        name: "budget-allows-all",
+        about: "A PodDisruptionBudget allows all of its pods to be evicted at once.",
+        look: budget_allows_all,
+    },
     Rule {
         name: "drain-refuses-pods",
-        about: "`kubectl drain`, as the plan types it, refuses nodes with pods of an app.",
+        about: "`kubectl drain` lacks a flag that it needs to evict a workload's pods.",
         look: drain_refuses,
     },
-    Rule { name: "no-controller", about: "An app's pods have no controller.", look: no_controller },
+    Rule {
+        name: "no-controller",
+        about: "A workload consists of bare pods, which no controller recreates.",
+        look: no_controller,
+    },
     Rule {
         name: "volume-on-one-node",
-        about: "An app's volume is on one node's disk, and the plan replaces or drains that node.",
+        about: "A workload uses a local volume on a node that the upgrade replaces or drains.",
         look: volume_on_one_node,
     },
-    Rule { name: "all-on-one-node", about: "All pods of an app stand together on one node.", look: together },
-    Rule { name: "ready-before-warm", about: "An app is Ready before it can carry traffic.", look: ready_before_warm },
-    Rule { name: "one-node-less", about: "The pods do not fit on one node less.", look: one_node_less },
+    Rule { name: "all-on-one-node", about: "All pods of a workload run on the same node.", look: together },
+    Rule {
+        name: "ready-before-warm",
+        about: "A workload's pods become Ready before they can serve traffic.",
+        look: ready_before_warm,
+    },
+    Rule {
+        name: "one-node-less",
+        about: "A node pool lacks the capacity to run its pods while one node is drained.",
+        look: one_node_less,
+    },
     Rule {
         name: "host-of-another-age",
-        about: "The plan crosses a version whose kubelets ask more of their machines.",
+        about: "The upgrade reaches a Kubernetes version that has new requirements for nodes.",
         look: hosts,
     },
-    Rule { name: "no-spare-voter", about: "etcd has no spare voter while a master is replaced.", look: no_spare_voter },
+    Rule {
+        name: "no-spare-voter",
+        about: "etcd tolerates no further failure while a control-plane node is replaced.",
+        look: no_spare_voter,
+    },
     Rule {
         name: "tcp-check-and-shutdown-delay",
-        about: "A TCP health check does not see an API server that shuts down.",
+        about: "A TCP health check does not detect that an API server is shutting down.",
         look: tcp_check,
     },
 ];
@@ -106,8 +138,11 @@ fn look(message: String, help: &str) -> (String, String) {
 /// Without requests none can be lost: such a plan says nothing of its users.
 fn no_clients(plan: &Scenario) -> Found {
     let served = plan.spec.apps.iter().find(|app| app.replicas > 0).filter(|_| plan.spec.groups.is_empty());
-    let message = "nobody sends requests here, so none can be lost".to_owned();
-    served.map(|app| (message, format!("[app.{}.traffic.users] with `from` and `rps`", app.name))).into_iter().collect()
+    let message = "the scenario defines no client traffic, so request loss is not tested".to_owned();
+    served
+        .map(|app| (message, format!("add an [app.{}.traffic.users] table with the keys `from` and `rps`", app.name)))
+        .into_iter()
+        .collect()
 }
 
 /// A managed cloud brings its own machines.
@@ -115,7 +150,7 @@ fn hosts(plan: &Scenario) -> Found {
     let plane = &plan.spec.control_plane;
     let crossed =
         OF_HOSTS.iter().filter(|need| !plane.from.at_least(1, need.minor) && plane.to.at_least(1, need.minor));
-    let found = |need: &Need| look(format!("from 1.{} on {}", need.minor, need.what), need.help);
+    let found = |need: &Need| look(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help);
     crossed.filter(|_| !plane.managed).map(found).collect()
 }
 
@@ -123,10 +158,20 @@ fn no_pre_stop(plan: &Scenario) -> Found {
     let at_risk = |app: &AppSpec| app.pre_stop.is_zero() && app.on_sigterm != OnSigterm::Ignore;
     let without = asked(&plan.spec).filter(|(_, app)| at_risk(app));
     let message = |app: &AppSpec| {
-        format!("`{}` has no pre_stop: it stops listening before the last node has heard that it goes", app.name)
+        format!(
+            "workload `{}` has no preStop hook, so a terminating pod stops listening while kube-proxy still routes \
+             requests to it",
+            app.name
+        )
     };
     without
-        .map(|(_, app)| look(message(app), "pre_stop of some seconds, longer than the slowest rule change"))
+        .map(|(_, app)| {
+            look(
+                message(app),
+                "add a preStop sleep (pre_stop) of several seconds, longer than the slowest kube-proxy takes to remove \
+             the endpoint",
+            )
+        })
         .collect()
 }
 
@@ -134,29 +179,46 @@ fn pre_stop(plan: &Scenario) -> Found {
     let filled = asked(&plan.spec).filter(|(_, app)| !app.pre_stop.is_zero() && app.pre_stop >= app.grace);
     let message = |app: &AppSpec| {
         format!(
-            "`{}`: pre_stop ({}) leaves nothing of grace ({}): it is killed before it can drain",
+            "workload `{}` has a preStop hook ({}) that uses up its termination grace period ({}), so its pods are \
+             killed before they finish in-flight requests",
             app.name, app.pre_stop, app.grace
         )
     };
-    filled.map(|(_, app)| look(message(app), "a grace longer than pre_stop and the slowest request together")).collect()
+    filled
+        .map(|(_, app)| {
+            look(
+                message(app),
+                "set terminationGracePeriodSeconds (grace) to more than the preStop hook plus the slowest request",
+            )
+        })
+        .collect()
 }
 
 fn ignores_sigterm(plan: &Scenario) -> Found {
     let deaf = asked(&plan.spec).filter(|(_, app)| app.on_sigterm == OnSigterm::Ignore);
-    let message = |app: &AppSpec| format!("`{}` ignores SIGTERM and is killed after {}", app.name, app.grace);
-    deaf.map(|(_, app)| look(message(app), "hand the signal on (exec in the start script), and drain")).collect()
+    let message = |app: &AppSpec| {
+        format!("workload `{}` ignores SIGTERM, so its pods are killed with SIGKILL after {}", app.name, app.grace)
+    };
+    deaf.map(|(_, app)| {
+        look(
+            message(app),
+            "forward SIGTERM to the application (use exec in the entrypoint script), and finish in-flight requests \
+         before exiting",
+        )
+    })
+    .collect()
 }
 
 fn single_replica(plan: &Scenario) -> Found {
     let single = asked(&plan.spec).filter(|(_, app)| app.replicas == 1);
     let found = |app: &AppSpec| match app.is_daemon() {
         true => look(
-            format!("`{}` runs on one node: while that is away nobody serves", app.name),
-            "a second node that it suits",
+            format!("DaemonSet `{}` runs on only one node, so it is unavailable while that node is upgraded", app.name),
+            "add a second node that the DaemonSet can be scheduled on",
         ),
         false => look(
-            format!("`{}` has one replica: while it moves nobody serves", app.name),
-            "two replicas or more, on different nodes, with a budget",
+            format!("workload `{}` has only one replica, so it is unavailable while that pod is rescheduled", app.name),
+            "run at least two replicas on different nodes, and add a PodDisruptionBudget",
         ),
     };
     single.map(|(_, app)| found(app)).collect()
@@ -167,15 +229,19 @@ fn no_budget(plan: &Scenario) -> Found {
     let is_free = |id: AppId| !spec.budgets.iter().any(|budget| budget.apps.contains(&id));
     // Drains leave the pods of DaemonSets alone, and a budget finds no scale there: it would allow nothing.
     let free = asked(spec).filter(|(id, app)| app.replicas > 1 && !app.is_daemon() && is_free(*id));
-    let message = |app: &AppSpec| format!("`{}` has no budget: a drain may take all its pods at once", app.name);
+    let message = |app: &AppSpec| {
+        format!("workload `{}` has no PodDisruptionBudget, so node drains can evict all of its pods at once", app.name)
+    };
     free.map(|(_, app)| (message(app), one_at_a_time(app))).collect()
 }
 
 /// The budget that lets one pod go at a time.
 fn one_at_a_time(app: &AppSpec) -> String {
     match app.keeper {
-        Keeper::Controller => "pdb = { max_unavailable = 1 }".to_owned(),
-        Keeper::Job | Keeper::Nobody => format!("pdb = {{ min_available = {} }}", app.replicas.saturating_sub(1)),
+        Keeper::Controller => "add a PodDisruptionBudget: pdb = { max_unavailable = 1 }".to_owned(),
+        Keeper::Job | Keeper::Nobody => {
+            format!("add a PodDisruptionBudget: pdb = {{ min_available = {} }}", app.replicas.saturating_sub(1))
+        }
     }
 }
 
@@ -212,12 +278,15 @@ fn budget_allows_nothing(plan: &Scenario) -> Found {
     });
     let must = plan.objective.completion == Completion::MustComplete && plan.objective.laws.contains(&laws::COMPLETION);
     let message = |budget: &BudgetSpec| {
-        let then = if must { ", and the upgrade must complete" } else { "" };
-        format!("the budget `{}` allows no eviction even when all pods are healthy{then}", budget.name)
+        let then = if must { ", but the objective requires the upgrade to complete" } else { "" };
+        format!("PodDisruptionBudget `{}` blocks every eviction even when all pods are healthy{then}", budget.name)
     };
     let help = |budget: &BudgetSpec| match lacks_scale(budget, spec) {
-        true => "min_available as a number: bare pods and Jobs have no scale to take a share of",
-        false => "one replica more, or max_unavailable = 1",
+        true => {
+            "set minAvailable (min_available) to an integer: maxUnavailable and percentages do not work for bare \
+             pods or Jobs, which have no scale subresource"
+        }
+        false => "add a replica, or set max_unavailable = 1 in the PodDisruptionBudget",
     };
     stuck.map(|budget| look(message(budget), help(budget))).collect()
 }
@@ -228,8 +297,10 @@ fn budget_allows_all(plan: &Scenario) -> Found {
         let (allowed, replicas) = allows(budget, spec);
         allowed >= replicas && replicas > 1
     });
-    let message = |budget: &BudgetSpec| format!("the budget `{}` lets all pods go at once", budget.name);
-    loose.map(|budget| look(message(budget), "max_unavailable = 1")).collect()
+    let message = |budget: &BudgetSpec| {
+        format!("PodDisruptionBudget `{}` allows all of its pods to be evicted at once", budget.name)
+    };
+    loose.map(|budget| look(message(budget), "set max_unavailable = 1 in the PodDisruptionBudget")).collect()
 }
 
 fn drain_refuses(plan: &Scenario) -> Found {
@@ -237,18 +308,18 @@ fn drain_refuses(plan: &Scenario) -> Found {
     let refused = |app: &AppSpec| {
         let (why, help) = if app.local_data && !drain.delete_emptydir_data {
             (
-                "it keeps data in an emptyDir (--delete-emptydir-data)",
-                "strategy.delete_emptydir_data = true, where that data may be lost",
+                "the pod has an emptyDir volume and --delete-emptydir-data is not set",
+                "set strategy.delete_emptydir_data = true if the emptyDir data may be deleted",
             )
         } else if app.keeper == Keeper::Nobody && !drain.force {
             (
-                "no controller would make it anew (--force)",
-                "a Deployment instead, or strategy.force = true, where the pod may be gone for good",
+                "the pod has no controller and --force is not set",
+                "use a Deployment, or set strategy.force = true if the pod may be deleted permanently",
             )
         } else {
             return None;
         };
-        Some(look(format!("`kubectl drain` refuses each node that has a pod of `{}`: {why}", app.name), help))
+        Some(look(format!("`kubectl drain` fails on every node that runs a pod of `{}`: {why}", app.name), help))
     };
     plan.spec.apps.iter().filter(|app| !app.is_daemon() && app.replicas > 0).filter_map(refused).collect()
 }
@@ -257,8 +328,10 @@ fn no_controller(plan: &Scenario) -> Found {
     // Where the drain refuses them that is said already.
     let moved = typed_drain(&plan.strategy.values).is_none_or(|drain| drain.force);
     let bare = plan.spec.apps.iter().filter(|app| app.keeper == Keeper::Nobody && moved);
-    let message = |app: &AppSpec| format!("`{}` has no controller: a pod that is evicted never comes back", app.name);
-    bare.map(|app| look(message(app), "a Deployment, which makes a new pod elsewhere")).collect()
+    let message = |app: &AppSpec| {
+        format!("the pods of `{}` have no controller, so they are not recreated after eviction", app.name)
+    };
+    bare.map(|app| look(message(app), "use a Deployment, which recreates evicted pods on another node")).collect()
 }
 
 fn volume_on_one_node(plan: &Scenario) -> Found {
@@ -267,18 +340,20 @@ fn volume_on_one_node(plan: &Scenario) -> Found {
     let found = |app: &AppSpec| match (replaced, app.is_stateful() && app.replicas > 1) {
         (true, _) => Some(look(
             format!(
-                "the volume of `{}` is on one node's disk, and `{name}` replaces machines: its pod waits for ever once that \
-                 node is gone",
+                "workload `{}` uses a local volume and strategy `{name}` replaces nodes, so the pod stays Pending \
+                 once its node is deleted",
                 app.name
             ),
-            "a strategy that upgrades in place, or the data copied first to a volume that other nodes can attach",
+            "use a strategy that upgrades nodes in place, or first copy the data to a volume that other nodes can \
+             attach",
         )),
         (false, false) => Some(look(
             format!(
-                "`{}` can run on one node only, whose disk has its volume: it is away while that is drained",
+                "workload `{}` is bound to one node by its local volume, so it is unavailable while that node is \
+                 drained",
                 app.name
             ),
-            "a StatefulSet of several replicas, each with a volume of its own",
+            "use a StatefulSet with several replicas, each with its own volume",
         )),
         (false, true) => None,
     };
@@ -287,8 +362,13 @@ fn volume_on_one_node(plan: &Scenario) -> Found {
 
 fn together(plan: &Scenario) -> Found {
     let stacked = asked(&plan.spec).filter(|(_, app)| app.spread == Spread::Together && app.replicas > 1);
-    let message = |app: &AppSpec| format!("all {} pods of `{}` stand on one node", app.replicas, app.name);
-    stacked.map(|(_, app)| look(message(app), "spread = \"hosts\"")).collect()
+    let message = |app: &AppSpec| {
+        format!(
+            "all {} pods of workload `{}` run on the same node, so one drain affects them all",
+            app.replicas, app.name
+        )
+    };
+    stacked.map(|(_, app)| look(message(app), "spread the pods across nodes: spread = \"hosts\"")).collect()
 }
 
 fn ready_before_warm(plan: &Scenario) -> Found {
@@ -297,10 +377,18 @@ fn ready_before_warm(plan: &Scenario) -> Found {
         app.readiness.is_none() || app.warm_up > delay && !app.warm_up.is_zero()
     });
     let message = |app: &AppSpec| match app.readiness {
-        None => format!("`{}` has no readiness probe: it gets traffic before it listens", app.name),
-        Some(_) => format!("`{}` is Ready before its warm-up of {} is over", app.name, app.warm_up),
+        None => format!(
+            "workload `{}` has no readiness probe, so new pods receive traffic before they are listening",
+            app.name
+        ),
+        Some(_) => {
+            format!("pods of workload `{}` become Ready before their {} warm-up has finished", app.name, app.warm_up)
+        }
     };
-    cold.map(|(_, app)| look(message(app), "a readiness probe that passes only when the app is warm")).collect()
+    cold.map(|(_, app)| {
+        look(message(app), "use a readiness probe that passes only after the application has warmed up")
+    })
+    .collect()
 }
 
 fn one_node_less(plan: &Scenario) -> Found {
@@ -324,8 +412,13 @@ fn one_node_less(plan: &Scenario) -> Found {
             (cpu + u64::from(app.cpu) * pods(app), memory + u64::from(app.memory) * pods(app))
         });
         let full = cpu > left * u64::from(pool.cpu) || memory > left * u64::from(pool.memory);
-        let message = format!("the pods of pool `{}` do not fit on {} nodes, one less than it has", pool.name, left);
-        full.then(|| look(message, "one node more, or a strategy that adds a node before it drains one"))
+        let message = format!(
+            "node pool `{}` lacks the capacity for its pods while one node is drained (nodes left: {})",
+            pool.name, left
+        );
+        full.then(|| {
+            look(message, "add a node to the pool, or use a strategy that adds a surge node before each drain")
+        })
     };
     spec.pools.entries().filter_map(tight).collect()
 }
@@ -337,13 +430,17 @@ fn no_spare_voter(plan: &Scenario) -> Found {
     }
     let message = match voters {
         1 | 2 => {
-            format!("etcd with {voters} voter{} loses its quorum with any one", if voters == 1 { "" } else { "s" })
+            format!(
+                "etcd has only {voters} voting member{}, so it loses quorum whenever one member is down",
+                if voters == 1 { "" } else { "s" }
+            )
         }
         _ => format!(
-            "etcd with {voters} voters has no spare one while a master is replaced: one fault then breaks its quorum"
+            "etcd has {voters} voting members, so one more failure while a control-plane node is being replaced \
+             breaks quorum"
         ),
     };
-    vec![look(message, "five masters keep a spare voter")]
+    vec![look(message, "use five control-plane nodes, so that etcd tolerates one failure during the upgrade")]
 }
 
 fn tcp_check(plan: &Scenario) -> Found {
@@ -352,8 +449,9 @@ fn tcp_check(plan: &Scenario) -> Found {
         return Vec::new();
     }
     let message = format!(
-        "the API's load balancer checks TCP only, so an API server's shutdown delay ({}) does not take it out",
+        "the API server load balancer uses a TCP health check, so it keeps routing to an API server during its \
+         shutdown delay ({})",
         plane.api_server.shutdown_delay
     );
-    vec![look(message, "load_balancer = { check = \"readyz\" }")]
+    vec![look(message, "check /readyz instead: load_balancer = { check = \"readyz\" }")]
 }

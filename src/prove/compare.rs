@@ -172,7 +172,7 @@ pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'
 fn draw(variants: &[Variant], seeds: Vec<u64>, crew: &mut Crew<'_, '_>) -> Result<Vec<Vec<Drawn>>, Failed> {
     let stop = crew.stop();
     let of = (seeds.len() * variants.len()) as u64;
-    let what = format!("runs of {} plans", variants.len());
+    let what = format!("simulating {} variants", variants.len());
     let mut drawn: Vec<Vec<Drawn>> = variants.iter().map(|_| Vec::new()).collect();
     for round in seeds.chunks(ROUND) {
         crew.tell(&what, drawn.iter().map(|runs| runs.len() as u64).sum(), of);
@@ -261,7 +261,7 @@ fn mechanism(
 ) -> Result<Vec<String>, Failed> {
     let losing = runs.iter().position(|run| run.refuted);
     let seed = losing.map_or(1, |index| index as u64 + 1);
-    debug_assert!(seed <= seeds.max(1), "a seed that was run");
+    debug_assert!(seed <= seeds.max(1), "the replayed seed must be one of the compared seeds");
     let watch = Watch { trace: true, ..Watch::default() };
     let finished = caught(seed, Vec::new, || sim::run(&variant.plan, seed, watch))?;
     let mut lines = Vec::new();
@@ -270,7 +270,7 @@ fn mechanism(
         let mut causes: Vec<(&String, &u64)> = by_cause.iter().collect();
         causes.sort_by(|one, other| other.1.cmp(one.1).then(one.0.cmp(other.0)));
         let shares = causes.iter().map(|(cause, lost)| format!("{cause} {:.0} %", **lost as f64 / all as f64 * 100.0));
-        lines.push(format!("loses by {}", shares.collect::<Vec<_>>().join(", ")));
+        lines.push(format!("lost requests by cause: {}", shares.collect::<Vec<_>>().join(", ")));
     }
     match losing.and_then(|_| finished.outcome.reasons.first()) {
         Some(reason) => {
@@ -279,7 +279,7 @@ fn mechanism(
             let ends = [chain.first(), chain.last()].into_iter().flatten().map(|line| line.trim().to_owned());
             lines.extend(ends.map(|line| format!("  {line}")));
         }
-        None => lines.push(format!("its time goes into {}", slowest(&finished))),
+        None => lines.push(format!("longest upgrade phases: {}", slowest(&finished))),
     }
     Ok(lines)
 }

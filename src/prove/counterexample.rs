@@ -53,7 +53,7 @@ pub struct Counterexample {
 impl fmt::Display for Counterexample {
     /// What it breaks, by which causes, and the scenario that replays it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{} at {:.3} s with seed {}: {}", self.law, self.at_s, self.seed, self.message)?;
+        writeln!(f, "invariant {} violated at {:.3} s with seed {}: {}", self.law, self.at_s, self.seed, self.message)?;
         self.chain.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
         write!(f, "\n{}", self.scenario)
     }
@@ -185,11 +185,11 @@ fn shown(
 ) -> Result<Counterexample, Failed> {
     let reason = finished.outcome.reasons.iter().find(|reason| reason.law == witness.law);
     let Some(reason) = reason else {
-        let what = "a run that branched off differs from the run that had its fault from the start";
-        return Err(broken(witness, format!("{what} ({}, {})", witness.digest, finished.outcome.digest)));
+        let what = "a run resumed from a snapshot differs from the same run replayed from the start";
+        return Err(broken(witness, format!("{what} (digests {} and {})", witness.digest, finished.outcome.digest)));
     };
     let chain = explain::reason(finished, reason);
-    let about = format!("{} in {}", reason.message, plan.name);
+    let about = format!("{} (scenario {})", reason.message, plan.name);
     Ok(Counterexample {
         scenario: file(&about, shrink),
         seed: shrink.seed(),
@@ -208,11 +208,11 @@ fn shown(
 
 /// The file, which begins with what it is.
 fn file(about: &str, shrink: &Shrink<'_>) -> String {
-    let mut text = String::from("# A counterexample that `rollproof prove` found and made small.\n#\n");
+    let mut text = String::from("# Counterexample scenario, found and minimized by `rollproof prove`.\n#\n");
     for line in crate::config::escaped(about).split('\n') {
         text.push_str(&format!("# {line}\n"));
     }
-    text.push_str(&format!("# It replays with `rollproof run` and --seed {}.\n\n", shrink.seed()));
+    text.push_str(&format!("# To replay it, pass this file to `rollproof run` with --seed {}.\n\n", shrink.seed()));
     text.push_str(&document(shrink.table()));
     text
 }

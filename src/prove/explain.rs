@@ -73,7 +73,7 @@ fn chain(trace: &Trace, last: usize) -> Vec<Step> {
     for (index, place) in places.iter().enumerate() {
         if (1..=cut).contains(&index) {
             if index == 1 {
-                steps.push(Step { depth: 1, text: format!("... {cut} steps between"), reference: None });
+                steps.push(Step { depth: 1, text: format!("... {cut} intermediate events omitted"), reference: None });
             }
             continue;
         }
@@ -91,7 +91,10 @@ fn step(trace: &Trace, place: usize, depth: usize) -> Step {
 
 /// Who was away during the longest exposure, why, and how both ended.
 fn meanwhile(trace: &Trace, Unheard { exposure, absence }: Unheard) -> Vec<Step> {
-    let text = format!("the longest exposure lasted {:.1} s; meanwhile:", exposure.length(trace).as_secs_f64());
+    let text = format!(
+        "the longest period at risk of dropping requests lasted {:.1} s; during that period:",
+        exposure.length(trace).as_secs_f64()
+    );
     let mut steps = vec![Step { depth: 0, text, reference: None }];
     steps.extend(chain(trace, absence.from).into_iter().map(|step| Step { depth: step.depth + 1, ..step }));
     let ends: BTreeSet<usize> =
@@ -149,7 +152,11 @@ fn blocked(finished: &Finished) -> Vec<Step> {
     let mut steps: Vec<Step> = began.into_iter().map(|place| step(trace, place, 0)).collect();
     steps.extend(refused.map(|place| step(trace, place, 1)));
     if let Some(blocker) = &finished.outcome.upgrade.blocker {
-        steps.push(Step { depth: steps.len().min(DEPTH), text: format!("it waits for: {blocker}"), reference: None });
+        steps.push(Step {
+            depth: steps.len().min(DEPTH),
+            text: format!("the upgrade is blocked: {blocker}"),
+            reference: None,
+        });
     }
     steps
 }

@@ -55,25 +55,34 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
             controllers.lease_duration + controllers.retry_period * RETRY_JITTER_TENTHS / 10,
             "client-go leaderelection: LeaseDuration, then RetryPeriod with jitter 1.2",
         ),
-        term("cache sync", most(&controllers.cache_sync), "time of a new leader to fill its caches"),
+        term(
+            "cache sync",
+            most(&controllers.cache_sync),
+            "time for a new kube-controller-manager leader to sync its informer caches",
+        ),
         term("node grace", grace, "--node-monitor-grace-period"),
         term("monitor period", controllers.node_monitor_period, "--node-monitor-period"),
         term(
             "status writes",
             writes,
-            "the node's condition, its pods' conditions, the slices: write, watch, reconcile",
+            "updating the Node condition, pod conditions and EndpointSlices: one write, watch and reconcile each",
         ),
-        term("proxy gate", gate + most(&timings.proxy_sync), "--iptables-min-sync-period, and one sync"),
-        term("dead API connection", dead_api, "a watcher pinned to the dead machine: HTTP/2 pings from 1.20, else TCP"),
+        term("proxy gate", gate + most(&timings.proxy_sync), "kube-proxy --iptables-min-sync-period, plus one sync"),
+        term(
+            "dead API connection",
+            dead_api,
+            "time for a watch to detect that its API server's node is down: HTTP/2 pings since 1.20, otherwise the \
+             TCP timeout",
+        ),
         term(
             "kept connections",
             kept_for(spec),
-            "users' connections to the dead machine: TCP's retransmissions (tcp_retries2 = 15)",
+            "time for clients' keep-alive connections to the failed node to time out (tcp_retries2 = 15)",
         ),
         term(
             "client's time-out",
             spec.groups.iter().map(|group| group.timeout).max().unwrap_or_default(),
-            "the last request into the silence",
+            "client timeout of the last request sent to the failed node",
         ),
     ]
 }

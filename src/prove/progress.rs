@@ -1,18 +1,18 @@
 //! Names of a proof's stages, as passed to [`Work::progress`](super::Work::progress).
 
 /// The stage that injects one fault at each injection point.
-pub(super) const SINGLE_FAULTS: &str = "single faults";
+pub(super) const SINGLE_FAULTS: &str = "injecting single faults";
 
 /// The stage that injects pairs of faults.
-pub(super) const FAULT_PAIRS: &str = "pairs of faults";
+pub(super) const FAULT_PAIRS: &str = "injecting fault pairs";
 
 /// The start of the name of every stage that samples seeds.
-const SAMPLING: &str = "seeds";
+const SAMPLING: &str = "random runs";
 
 /// The name of the stage that samples seeds with this many random faults.
 pub(super) fn sampling(faults: u32) -> String {
     match faults {
-        0 => format!("{SAMPLING} without a fault"),
+        0 => format!("{SAMPLING} without faults"),
         1 => format!("{SAMPLING} with 1 fault"),
         _ => format!("{SAMPLING} with {faults} faults"),
     }

@@ -48,7 +48,7 @@ pub struct RareAsk {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoDistance {
     /// The text names none.
-    #[error("`{name}` is neither `etcd-quorum` nor `ready:` and an app")]
+    #[error("unknown event `{name}`: expected `etcd-quorum`, or `ready:` followed by a workload name")]
     Unknown {
         /// What was asked for.
         name: String,
@@ -56,7 +56,10 @@ pub enum NoDistance {
         nearest: Option<String>,
     },
     /// Nobody sees it: the offer's own etcd is modelled as three members that its customers are told nothing of.
-    #[error("`etcd-quorum` cannot be observed: `{strategy}` upgrades a control plane that hides its etcd")]
+    #[error(
+        "`etcd-quorum` cannot be estimated: etcd is not observable in the managed control plane of strategy \
+         `{strategy}`"
+    )]
     Hidden {
         /// The strategy.
         strategy: &'static str,
@@ -192,7 +195,7 @@ pub fn rare(plan: &Scenario, ask: &RareAsk, work: &mut Work<'_>) -> Result<RareF
     let mut replicates: Vec<Replicate> = Vec::new();
     // In batches, so that somebody hears how far it is.
     for batch in seeds.chunks(crew.threads().max(1) * 2) {
-        crew.tell("replicates", replicates.len() as u64, ask.replicates);
+        crew.tell("running replicates", replicates.len() as u64, ask.replicates);
         for one in crew.side_by_side(batch, |seed| splitting::replicate(&course, ask.effort, *seed)) {
             replicates.push(one?);
         }
@@ -210,9 +213,9 @@ fn found(plan: &Scenario, ask: &RareAsk, levels: &[u32], replicates: &[Replicate
     let estimate = splitting::estimate(replicates, levels.len(), ask.confidence);
     let told = |(near, passed): (&u32, &Passed)| LevelFigures {
         what: match (ask.distance, near) {
-            (Distance::EtcdQuorum, 0) => "no quorum".to_owned(),
-            (Distance::EtcdQuorum, near) => format!("{} to spare", near - 1),
-            (Distance::ReadyPods(_), near) => format!("{near} ready"),
+            (Distance::EtcdQuorum, 0) => "etcd quorum lost".to_owned(),
+            (Distance::EtcdQuorum, near) => format!("failure tolerance {}", near - 1),
+            (Distance::ReadyPods(_), near) => format!("ready pods: {near}"),
         },
         runs: passed.runs,
         reached: passed.reached,
@@ -223,8 +226,8 @@ fn found(plan: &Scenario, ask: &RareAsk, levels: &[u32], replicates: &[Replicate
         scenario: ScenarioId { name: plan.name.clone(), hash: plan.hash.clone() },
         model_version: MODEL_VERSION,
         of: match ask.distance {
-            Distance::EtcdQuorum => "etcd loses its quorum".to_owned(),
-            Distance::ReadyPods(app) => format!("no pod of {} is ready", plan.spec.apps[app].name),
+            Distance::EtcdQuorum => "etcd loses quorum".to_owned(),
+            Distance::ReadyPods(app) => format!("workload {} has no Ready pod", plan.spec.apps[app].name),
         },
         probability: estimate.mean,
         interval: [low, high],

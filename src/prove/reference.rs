@@ -37,14 +37,14 @@ pub fn reference(fact: &Fact) -> Option<&'static str> {
 /// How a request is lost so.
 const fn of_loss(loss: Loss) -> &'static str {
     match loss {
-        Loss::Refused => "RFC 9293 3.5.2: a reset answers a segment for a closed port",
-        Loss::Reset => "RFC 9293 3.10.7: data for a connection that is gone is answered by a reset",
-        Loss::BlackHole => "RFC 9293 3.8.1: retransmission into silence until a time-out",
+        Loss::Refused => "RFC 9293 3.5.2: TCP answers a segment for a closed port with a reset",
+        Loss::Reset => "RFC 9293 3.10.7: TCP answers data for a closed connection with a reset",
+        Loss::BlackHole => "RFC 9293 3.8.1: TCP retransmits unacknowledged data until it times out",
         Loss::NoEndpoint => "kubernetes pkg/proxy/iptables/proxier.go: REJECT without endpoints",
-        Loss::Overload => "M/G/k queue: more asked than the pods can do in time",
-        Loss::StreamDropped => "a stream ends with its connection",
+        Loss::Overload => "M/G/k queue: requests arrive faster than the pods can serve them",
+        Loss::StreamDropped => "a long-lived stream ends when its connection closes",
         Loss::ServerError => "RFC 9110 15.6: a server that fails to fulfil a request answers 5xx",
         Loss::Dns => "RFC 1035 4.1.1: a resolver that cannot answer says SERVFAIL",
-        Loss::NoTarget => "a load balancer without a healthy target refuses",
+        Loss::NoTarget => "a load balancer with no healthy targets rejects requests",
     }
 }

@@ -98,7 +98,7 @@ pub fn prove_within(plan: &Scenario, ask: &Ask, manner: Manner, work: &mut Work<
         Some((faults, witness)) => {
             let small = !search.crew.is_late() && !manner.fail_fast;
             if small {
-                search.crew.tell("making the counterexample smaller", 0, 0);
+                search.crew.tell("minimizing the counterexample", 0, 0);
             }
             let days = with_faults(&search.days, faults);
             let held = days.map_or_else(|| held_to(plan, ask, 0, &search.terms), |(held, _)| held.clone());
@@ -172,8 +172,10 @@ impl Search<'_, '_, '_> {
         let found = singles::singles(&ground, self.manner, &mut self.crew)?;
         if found.complete && found.tally.runs == 0 {
             self.unplaced = Some(match aimed.is_empty() {
-                true => "the kinds that were asked for find no target in this cluster",
-                false => "the plan has no phase and changes nothing, so there is no moment for one",
+                true => "none of the requested fault kinds has a target in this cluster",
+                false => {
+                    "the upgrade has no phases and changes nothing, so there is no point at which to inject a fault"
+                }
             });
             return Ok(());
         }
@@ -284,27 +286,33 @@ impl Search<'_, '_, '_> {
 
     /// What is missing for an answer.
     fn undecided(&self) -> Vec<String> {
-        let mut missing: Vec<String> = self.unplaced.iter().map(|why| format!("no fault was placed: {why}")).collect();
+        let mut missing: Vec<String> =
+            self.unplaced.iter().map(|why| format!("no fault was injected: {why}")).collect();
         for stage in self.stages.iter().filter(|stage| !stage.complete || stage.tally.undecided > 0) {
             let faults = plural(stage.faults, "fault");
             let all = stage.tally.runs >= self.ask.seeds;
             missing.push(match (stage.tally.undecided, stage.decision, stage.rate) {
                 (0, None, Some(rate)) if all => format!(
-                    "{} runs with {faults} do not exclude a rate of failure of {}: up to {:.4} is possible; give more \
-                     --seeds, or a larger --bound",
+                    "{} runs with {faults} are too few to show a failure rate below {} (it may be up to {:.4}); \
+                     raise --seeds or --bound",
                     stage.tally.runs, self.ask.bound, rate[1]
                 ),
-                (0, ..) => format!("the time was over after {} runs with {faults}", stage.tally.runs),
-                (limited, ..) => format!("a limit ended {limited} runs with {faults} before an answer"),
+                (0, ..) => format!("the time budget ran out after {} runs with {faults}", stage.tally.runs),
+                (limited, ..) => format!(
+                    "{limited} runs with {faults} hit a simulation limit (see [limits]) before reaching a verdict"
+                ),
             });
         }
         let expected = self.ask.faults as usize + 1;
         if self.stages.iter().filter(|stage| stage.rate.is_some()).count() < expected && missing.is_empty() {
-            missing.push("the time was over before all was run".to_owned());
+            missing.push("the time budget ran out before all stages of the proof had run".to_owned());
         }
         let hidden = self.plan.strategy.entry.hides_etcd;
         if hidden && self.ask.laws.as_ref().is_some_and(|asked| asked.contains(&laws::ETCD_QUORUM)) {
-            missing.push("etcd-quorum cannot be judged: this control plane hides its etcd".to_owned());
+            missing.push(
+                "the etcd-quorum invariant cannot be checked: etcd is not observable in this managed control plane"
+                    .to_owned(),
+            );
         }
         missing
     }
@@ -315,8 +323,8 @@ fn never_struck(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, Faile
     let run = || sim::run(plan, ENUMERATED_SEED, Watch { stop: Some(stop), ..Watch::default() });
     let told = |fault: &String| {
         format!(
-            "With seed {ENUMERATED_SEED} this fault of the scenario never struck: {fault}. Give it a moment that this plan \
-             has, a time or a phase of the timeline."
+            "With seed {ENUMERATED_SEED}, this fault in the scenario was never injected: {fault}. Set its `at` to a \
+             time or phase that occurs in the upgrade's timeline."
         )
     };
     Ok(caught(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect())
@@ -345,20 +353,20 @@ fn says(plan: &Scenario, by_days: bool) -> Vec<String> {
         says.push(format!("at most {most} requests lost"));
     }
     if by_days && objective.max_exposed.is_some() && asks(laws::NO_EXPOSURE) {
-        says.push("exposed for no longer than the same faults expose users on an ordinary day".to_owned());
+        says.push("at risk of dropping requests for no longer than with the same faults and no upgrade".to_owned());
     } else if let Some(most) = objective.max_exposed.filter(|_| asks(laws::NO_EXPOSURE)) {
         // To the millisecond, up: it is a sum of terms, and nobody reads its nanoseconds.
         let most = crate::base::Span::millis(most.as_nanos().div_ceil(1_000_000));
-        says.push(format!("exposed for at most {most}"));
+        says.push(format!("at risk of dropping requests for at most {most}"));
     }
     if let Some(most) = objective.quorum_breaks.filter(|_| asks(laws::ETCD_QUORUM)) {
-        says.push(format!("at most {most} breaks of etcd's quorum"));
+        says.push(format!("etcd loses quorum at most {most} times"));
     }
     if let Some(most) = objective.max_api_gap.filter(|_| asks(laws::API_PATH)) {
-        says.push(format!("the API is gone for at most {most} at a time"));
+        says.push(format!("the Kubernetes API is unreachable for at most {most} at a time"));
     }
     if let Some(most) = objective.max_api_degraded.filter(|_| asks(laws::API_PATH)) {
-        says.push(format!("API requests can fail for at most {most} in all"));
+        says.push(format!("Kubernetes API requests may fail for at most {most} in total"));
     }
     if asks(laws::COMPLETION) {
         says.push(match objective.completion {
@@ -368,8 +376,8 @@ fn says(plan: &Scenario, by_days: bool) -> Vec<String> {
     }
     let told = [laws::NO_LOSS, laws::NO_EXPOSURE, laws::ETCD_QUORUM, laws::API_PATH, laws::COMPLETION];
     let others = objective.laws.iter().filter(|law| !told.contains(law));
-    says.extend(others.map(|law| format!("{law} is kept")));
-    says.extend(plan.own.laws().iter().map(|law| format!("{} is kept", law.name())));
+    says.extend(others.map(|law| format!("invariant {law} holds")));
+    says.extend(plan.own.laws().iter().map(|law| format!("invariant {} holds", law.name())));
     says
 }
 
@@ -377,7 +385,9 @@ fn says(plan: &Scenario, by_days: bool) -> Vec<String> {
 fn beside(found: &Counterexample) -> String {
     let tells = |_: &f64| found.law == laws::NO_EXPOSURE;
     match found.plans_own.ordinary_s.filter(tells) {
-        Some(ordinary) => format!("; on an ordinary day the same fault does so for up to {ordinary:.1} s"),
+        Some(ordinary) => {
+            format!("; without an upgrade, the same fault puts requests at risk for up to {ordinary:.1} s")
+        }
         None => String::new(),
     }
 }
@@ -388,16 +398,18 @@ fn finding(verdict: Verdict, ask: &Ask, stages: &[Stage], counterexample: Option
     match (verdict, counterexample) {
         (Verdict::Refuted, Some(found)) => {
             let with = match found.faults {
-                0 => "without any fault".to_owned(),
-                n => format!("with {}", plural(n as u32, "fault")),
+                0 => "with no fault injected".to_owned(),
+                n => format!("with {} injected", plural(n as u32, "fault")),
             };
             format!("{with}, {}{}", found.plans_own.message, beside(found))
         }
-        (Verdict::Refuted, None) => "a run refutes it".to_owned(),
-        (Verdict::Holds, _) if ask.faults == 0 => format!("nothing found against it without a fault, in {runs} runs"),
-        (Verdict::Holds, _) => {
-            format!("nothing found against it with up to {}, in {runs} runs", plural(ask.faults, "fault"))
+        (Verdict::Refuted, None) => "at least one run violates an invariant".to_owned(),
+        (Verdict::Holds, _) if ask.faults == 0 => {
+            format!("no invariant was violated in {runs} runs without injected faults")
         }
-        (Verdict::Undecided, _) => format!("no answer after {runs} runs"),
+        (Verdict::Holds, _) => {
+            format!("no invariant was violated in {runs} runs with up to {}", plural(ask.faults, "injected fault"))
+        }
+        (Verdict::Undecided, _) => format!("no verdict after {runs} runs"),
     }
 }

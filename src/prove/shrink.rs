@@ -306,7 +306,7 @@ impl<'s> Shrink<'s> {
             // Here a fault may be what it takes or not; that is the question.
             if self.fails(&table)?.is_some() {
                 self.table = table;
-                self.done.push("a fault that it does not take".to_owned());
+                self.done.push("removed an unnecessary fault".to_owned());
             } else {
                 index += 1;
             }
@@ -347,7 +347,7 @@ impl<'s> Shrink<'s> {
             for some in apps(&self.table).rchunks(size) {
                 let mut table = self.table.clone();
                 some.iter().for_each(|app| _ = edit::remove(&mut table, app));
-                let what = format!("without {} of its {all} apps", all - apps(&table).len());
+                let what = format!("removed {} of {all} workloads", all - apps(&table).len());
                 if self.take(table, what)? {
                     self.done.drain(told..self.done.len() - 1);
                 }
@@ -397,7 +397,7 @@ impl<'s> Shrink<'s> {
     fn without(&mut self, path: &[Step]) -> Result<(), Failed> {
         let mut table = self.table.clone();
         if edit::remove(&mut table, path) {
-            self.take(table, format!("without {}", edit::written(path)))?;
+            self.take(table, format!("removed {}", edit::written(path)))?;
         }
         Ok(())
     }

@@ -17,7 +17,8 @@ impl Question {
         let told = |path: &String| {
             let help = match nearest(path, all.iter().map(String::as_str)) {
                 Some(meant) => format!("did you mean `{meant}`?"),
-                None => "name a table or a key, such as `strategy`, `app.web` or `app.web.replicas`".to_owned(),
+                None => "give the path of a scenario table or key, such as `strategy`, `app.web` or `app.web.replicas`"
+                    .to_owned(),
             };
             let path = crate::config::escaped(path);
             format!("error: `--keep {path}`: the scenario has no such key\n  help: {help}")

@@ -152,7 +152,7 @@ fn came(tried: &Tried, seeds: &[u64]) -> Came {
 pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<Advice, Failed> {
     let crew = Crew::new(work)?;
     let mut search = Search { plan, keep: &asked.keep, trials: Trials::new(plan, &crew, EVENTS) };
-    crew.tell("trying the plan as it is", 0, 0);
+    crew.tell("testing the unchanged scenario", 0, 0);
     let mut seeds: Vec<u64> = (1..=asked.seeds.clamp(1, FIRST_SEEDS)).collect();
     let most = match asked.events {
         Some(events) => (events / search.trials.events_of_a_run(&seeds)?.max(1)).max(LEAST_SEEDS).min(asked.seeds),
@@ -169,7 +169,7 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
         }
         seeds.sort_unstable();
         seeds.dedup();
-        crew.tell("trying changes", round as u64 + 1, 0);
+        crew.tell("testing candidate changes, round", round as u64 + 1, 0);
         let as_is = search.trials.as_is(&seeds)?;
         let (fewest, remains) = search.fewest(&as_is, &seeds)?;
         // What stands on these seeds and not on all is no advice.
@@ -435,8 +435,10 @@ impl Search<'_, '_, '_, '_> {
     /// Why no change helps.
     fn remains(&self, problem: &Problem, after: &Tried) -> Remains {
         let (of, why) = match problem {
-            Problem::Law(law) if law == LIMIT => (law, "the run ends before the plan does: raise limits.horizon"),
-            Problem::Law(law) => (law, "no change that was tried keeps it"),
+            Problem::Law(law) if law == LIMIT => {
+                (law, "the simulated time limit is reached before the upgrade ends; raise limits.horizon")
+            }
+            Problem::Law(law) => (law, "this invariant is still violated after every change that was tested"),
             Problem::Requests { app } => (app, self.why_hit(app, after.cause(app))),
         };
         Remains { of: of.clone(), why: why.to_owned() }
@@ -447,21 +449,22 @@ impl Search<'_, '_, '_, '_> {
         let is_one = asked.replicas == 1;
         let is_by = |loss: Loss| cause == Some(loss.name());
         if asked.is_daemon() {
-            "each machine has its own pod, which goes with the machine"
+            "this DaemonSet has one pod per node, and that pod stops when its node is upgraded"
         } else if is_one && asked.volume.is_some() {
-            "its one pod has a volume, which only one machine can hold at a time: it is away while it moves. Allow that \
-             with objective.max_lost, choose a quiet hour, or run copies that have data of their own"
+            "the workload's only pod has a volume that attaches to one node at a time, so the workload is down while \
+             the pod is rescheduled. Allow the loss with objective.max_lost, upgrade when traffic is low, or run \
+             replicas that each have their own volume"
         } else if is_one && asked.is_stateful() {
-            "a StatefulSet starts its pod anew only when the old one is gone, and a second one would be another database: \
-             allow the time with objective.max_lost, or choose a quiet hour"
+            "a StatefulSet creates the replacement pod only after the old pod is deleted, and a second replica would \
+             have separate data. Allow the loss with objective.max_lost, or upgrade when traffic is low"
         } else if is_by(Loss::BlackHole) {
-            "requests go to a machine that is gone until its load balancer has noticed: this strategy does not take a \
-             machine out of it first"
+            "the load balancer keeps sending requests to a terminated node until its health check fails, because \
+             this upgrade strategy does not deregister nodes first"
         } else if is_by(Loss::NoTarget) {
-            "its load balancer has no healthy machine for a while: this strategy takes the old ones out of it before the \
-             new ones have passed its health check"
+            "the load balancer temporarily has no healthy targets, because this upgrade strategy deregisters the old \
+             nodes before the new nodes pass the health check"
         } else {
-            "no change that was tried keeps all of its requests"
+            "this workload still loses requests, or is at risk of losing them, after every change that was tested"
         }
     }
 }

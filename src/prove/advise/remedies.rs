@@ -30,7 +30,7 @@ pub struct Remedy {
 pub static OF_APPS: [Remedy; 9] = [
     Remedy {
         key: "replicas",
-        about: "a pod that serves while another moves",
+        about: "adds a replica that keeps serving while another pod is evicted",
         cost: "one more pod to run",
         field: "spec.replicas",
         offer: more_replicas,
@@ -38,32 +38,33 @@ pub static OF_APPS: [Remedy; 9] = [
     },
     Remedy {
         key: "on_sigterm",
-        about: "requests under way are answered, and clients told to leave",
-        cost: "a change of the program",
+        about: "makes the application finish in-flight requests and close keep-alive connections on SIGTERM",
+        cost: "a change to the application's shutdown code",
         field: "",
         offer: |plan, app| (of(plan, app).on_sigterm != OnSigterm::Drain).then(|| "\"drain\"".to_owned()),
         weaker: &["\"close-idle\""],
     },
     Remedy {
         key: "spread",
-        about: "no machine has two of its pods",
-        cost: "as many machines as pods",
+        about: "uses pod anti-affinity to put the replicas on different nodes",
+        cost: "up to one node per replica",
         field: "spec.template.spec.affinity.podAntiAffinity",
         offer: spread,
         weaker: &["\"hosts\""],
     },
     Remedy {
         key: "pdb",
-        about: "evictions go one at a time, and wait for the next pod",
-        cost: "drains may take longer",
+        about: "adds a PodDisruptionBudget that allows one eviction at a time, so each waits for the previous \
+             replacement pod to be Ready",
+        cost: "node drains may take longer",
         field: "PodDisruptionBudget spec.maxUnavailable",
         offer: budget,
         weaker: &[],
     },
     Remedy {
         key: "load_balancer.external_traffic_policy",
-        about: "every node passes requests on, with a pod of its own or without",
-        cost: "the client's address is lost",
+        about: "lets every node forward load balancer traffic, even a node without a local pod",
+        cost: "the client source IP is no longer preserved",
         field: "Service spec.externalTrafficPolicy",
         offer: |plan, app| {
             let balancer = of(plan, app).balancer.as_ref()?;
@@ -73,8 +74,8 @@ pub static OF_APPS: [Remedy; 9] = [
     },
     Remedy {
         key: "sidecar.native",
-        about: "the proxy beside it stops after it, not before",
-        cost: "Kubernetes 1.29 or later, and a mesh that can do it",
+        about: "runs the proxy as a native sidecar, which stops after the application container",
+        cost: "requires Kubernetes 1.29 or later and a service mesh that supports native sidecars",
         field: "spec.template.spec.initContainers, restartPolicy: Always",
         offer: |plan, app| {
             let can = plan.spec.control_plane.from.at_least(1, 29) && of(plan, app).sidecar_goes_first;
@@ -84,24 +85,24 @@ pub static OF_APPS: [Remedy; 9] = [
     },
     Remedy {
         key: "readiness",
-        about: "requests come only when it listens",
-        cost: "a probe that its program answers",
+        about: "adds a readiness probe with default settings, so a pod gets traffic only after it starts listening",
+        cost: "the application must respond to the probe",
         field: "spec.template.spec.containers[0].readinessProbe",
         offer: |plan, app| of(plan, app).readiness.is_none().then(|| "{}".to_owned()),
         weaker: &[],
     },
     Remedy {
         key: "grace",
-        about: "time for the hook and for the last answers",
-        cost: "a pod may take longer to go",
+        about: "extends the termination grace period to cover the preStop hook and in-flight requests",
+        cost: "pods may take longer to terminate",
         field: "spec.template.spec.terminationGracePeriodSeconds",
         offer: |plan, app| (of(plan, app).grace < Span::secs(90)).then(|| "\"90s\"".to_owned()),
         weaker: &["\"45s\"", "\"60s\""],
     },
     Remedy {
         key: "pre_stop",
-        about: "it serves on until nobody sends to it any more",
-        cost: "each pod goes that much later",
+        about: "adds a preStop delay that keeps the pod serving until kube-proxy and load balancers stop routing to it",
+        cost: "each pod takes that much longer to terminate",
         field: "spec.template.spec.containers[0].lifecycle.preStop",
         offer: |plan, app| (of(plan, app).pre_stop < Span::secs(60)).then(|| "\"60s\"".to_owned()),
         weaker: &["\"5s\"", "\"10s\"", "\"15s\"", "\"20s\"", "\"30s\""],
@@ -150,10 +151,10 @@ fn budget(plan: &Scenario, app: AppId) -> Option<String> {
 
 /// Settings of strategies that let apps keep up, where a strategy has them and they are the operator's to set.
 const OF_STRATEGIES: [(&str, &str, &str); 4] = [
-    ("max_unavailable", "1", "fewer machines are away at a time"),
-    ("drain_timeout", "\"1h\"", "drains wait for budgets"),
-    ("post_drain_delay", "\"90s\"", "load balancers forget a machine before it goes"),
-    ("node_soak_duration", "\"2m\"", "load balancers forget a machine before it goes"),
+    ("max_unavailable", "1", "limits how many nodes are unavailable at the same time"),
+    ("drain_timeout", "\"1h\"", "gives node drains more time to wait for PodDisruptionBudgets"),
+    ("post_drain_delay", "\"90s\"", "gives load balancers time to deregister a drained node before it is terminated"),
+    ("node_soak_duration", "\"2m\"", "gives load balancers time to deregister a drained node before it is terminated"),
 ];
 
 /// A change to try: a key of the scenario and its value, as `--set` takes them.
