@@ -15,7 +15,7 @@ use super::answer;
 use super::args::{Advise, Args};
 use super::exit::{Exit, Failure};
 use super::init;
-use super::plan::{imported, load};
+use super::plan::Source;
 use super::progress::Told;
 use super::prove::failure;
 use super::terminal::Terminal;
@@ -25,16 +25,19 @@ const EVENTS: u64 = 20_000_000;
 
 /// Searches, writes what was asked for, prints the changes.
 pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let plan = load(&asked.plan, terminal)?;
+    let source = Source::of(&asked.plan, terminal)?;
+    let plan = source.scenario(&asked.plan)?;
     if !plan.warnings.is_empty() {
         terminal.note(&format!("{:#}", plan.warnings));
     }
     // Refused before the work, not after it.
     asked.apply.iter().chain(&asked.patch).try_for_each(|path| init::is_free(path))?;
-    let manifests = imported(&asked.plan)?;
+    let manifests = source.into_imported();
     if asked.patch.is_some() && manifests.is_none() {
-        let help = "name the files or the folder of your manifests; for a scenario there is --apply FILE";
-        return Err(Failure::Input(format!("error: `--patch` changes manifests, and there are none\n  help: {help}")));
+        let help = "pass your manifests instead, or use --apply FILE to write the changed scenario";
+        return Err(Failure::Input(format!(
+            "error: --patch needs Kubernetes manifests, but the input is a scenario\n  help: {help}"
+        )));
     }
     let progress = Told::new(terminal.shows_progress());
     let told = |what: &str, done, of| progress.set(what, done, of);

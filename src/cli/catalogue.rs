@@ -9,6 +9,7 @@ use rollproof::strategy::{beside, catalog, delivery};
 use rollproof::{fault, guide, scenario};
 use serde_json::json;
 
+use super::aliases::{self, Scope};
 use super::args::{Args, Form, Kind, List, SchemaOf, Show};
 use super::exit::{Exit, Failure};
 use super::scenarios;
@@ -71,6 +72,11 @@ fn shelves(columns: usize) -> Vec<Shelf> {
     ]
 }
 
+/// The entries of all categories.
+pub(super) fn entries(columns: usize) -> Vec<Thing> {
+    shelves(columns).into_iter().flat_map(|shelf| shelf.things).collect()
+}
+
 /// Prints names with what they stand for.
 pub(crate) fn list(args: &Args, list: &List, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let asked = |shelf: &Shelf| list.kind.is_none_or(|kind| kind == shelf.kind);
@@ -90,7 +96,9 @@ fn as_text(shelves: &[Shelf], heads: bool, columns: usize) -> String {
     let mut page = String::new();
     for shelf in shelves {
         if heads {
-            page.push_str(&format!("{}\n", shelf.name.to_uppercase()));
+            // `laws` is the released JSON key.
+            let heading = if shelf.kind == Kind::Laws { "invariants" } else { shelf.name };
+            page.push_str(&format!("{}\n", heading.to_uppercase()));
         }
         page.push_str(&lines(&shelf.things, columns));
     }
@@ -122,13 +130,16 @@ fn as_json(shelves: &[Shelf]) -> String {
 /// Prints the manual of one thing.
 pub(crate) fn show(args: &Args, show: &Show, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let columns = columns(args, terminal);
-    let things: Vec<Thing> = shelves(columns).into_iter().flat_map(|shelf| shelf.things).collect();
-    // A scenario in a folder is in no shelf itself.
-    let inside = scenarios::find(&show.name, columns);
-    let Some(thing) = things.iter().find(|thing| thing.name == show.name).or(inside.as_ref()) else {
-        let meant = nearest(&show.name, things.iter().map(|thing| thing.name.as_str()));
-        return Err(unknown("name", &show.name, meant.or_else(|| shipped::meant(&show.name)), "rollproof list"));
+    let mut things = entries(columns);
+    // Scenarios in subdirectories are not among the entries.
+    things.extend(scenarios::find(&show.name, columns));
+    let names: Vec<&str> = things.iter().map(|thing| thing.name.as_str()).collect();
+    let name = aliases::resolve(Scope::Entry, &show.name, &names);
+    let Some(thing) = things.iter().find(|thing| Some(thing.name.as_str()) == name) else {
+        let meant = nearest(&show.name, names).or_else(|| shipped::meant(&show.name));
+        return Err(unknown("name", &show.name, meant, "rollproof list"));
     };
+    note_alias(&show.name, &thing.name, terminal);
     let page = match args.output {
         Form::Text => thing.manual.clone(),
         Form::Json => {
@@ -140,17 +151,28 @@ pub(crate) fn show(args: &Args, show: &Show, terminal: &mut Terminal) -> Result<
     Ok(Exit::Holds)
 }
 
+/// Tells the user which real name an alias was resolved to.
+fn note_alias(term: &str, name: &str, terminal: &Terminal) {
+    if term != name {
+        terminal.note(&format!("note: showing `{}`, the closest match for `{}`", escaped(name), escaped(term)));
+    }
+}
+
 /// Prints a page of the guide, or the list of them.
 pub(crate) fn guide(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let names: Vec<&str> = guide::PAGES.iter().map(|page| page.name).collect();
     let text = match page {
         None => {
             let line = |page: &guide::Page| format!("  {:<12} {}\n", page.name, page.about);
             guide::PAGES.iter().map(line).collect::<String>() + "\nRead a page with `rollproof guide PAGE`.\n"
         }
-        Some(name) => match guide::find(name) {
-            Some(page) => page.text.to_owned(),
+        Some(name) => match aliases::resolve(Scope::Page, name, &names).and_then(guide::find) {
+            Some(page) => {
+                note_alias(name, page.name, terminal);
+                page.text.to_owned()
+            }
             None => {
-                let meant = nearest(name, guide::PAGES.iter().map(|page| page.name));
+                let meant = nearest(name, names);
                 let help = meant.map_or("run `rollproof guide` to list the pages".to_owned(), |one| {
                     format!("did you mean `{one}`?")
                 });

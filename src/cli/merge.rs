@@ -6,14 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use clap::Parser;
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
 use rollproof::scenario::Scenario;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use super::args::{Args, Command, Merge};
+use super::args::{self, Args, Command, Merge};
 use super::compare::compare_with;
 use super::exit::{Exit, Failure};
 use super::journal::found_in;
@@ -79,9 +78,10 @@ pub(crate) fn merge(args: &Args, asked: &Merge, terminal: &mut Terminal) -> Resu
     if let Some(missing) = missing(&parts) {
         return Err(Failure::Input(missing));
     }
-    let out = ["--out".to_owned(), asked.out.to_string_lossy().into_owned()];
-    let again = Args::try_parse_from([first.note.words.as_slice(), &out].concat());
-    match again.map(|again| again.command) {
+    let mut words = first.note.words.clone();
+    words.extend(["--out".to_owned(), asked.out.to_string_lossy().into_owned()]);
+    words.extend(asked.jobs.map(|jobs| format!("--jobs={jobs}")));
+    match args::parse_stored(words).map(|stored| stored.command) {
         Ok(Command::Prove(prove)) => prove_with(args, &prove, Some(Joined::of(&parts)?), terminal),
         Ok(Command::Compare(compare)) => compare_with(args, &compare, Some(Joined::of(&parts)?), terminal),
         Ok(_) | Err(_) => Err(part::unusable(&first.folder.join(NOTE))),

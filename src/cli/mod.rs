@@ -4,6 +4,7 @@
 //! [`exit::Exit`].
 
 mod advise;
+mod aliases;
 mod answer;
 mod args;
 mod baseline;
@@ -38,21 +39,23 @@ mod terminal;
 mod values;
 mod verify;
 
+use std::io::Write;
 use std::process::ExitCode;
 
-use clap::Parser;
-
-use args::{Args, Command, Form};
+use args::{Args, Command, Form, Parsed, UsageError};
 use exit::{Exit, Failure};
 use terminal::Terminal;
 
 /// Reads the arguments, does what they ask for, and says how it ended.
 pub(crate) fn main() -> ExitCode {
-    let args = match Args::try_parse() {
-        Ok(args) => args,
+    let Parsed { args, scenario_variables } = match args::parse() {
+        Ok(parsed) => parsed,
         Err(error) => return usage(&error).into(),
     };
     let mut terminal = Terminal::new(args.color, args.quiet);
+    if !scenario_variables.is_empty() {
+        terminal.note(&format!("note: the scenario is changed by {}", scenario_variables.join(", ")));
+    }
     let seed = match &args.command {
         Command::Run(run) => Some(run.seed),
         Command::Init(_)
@@ -116,7 +119,10 @@ fn dispatch(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure> {
 }
 
 /// Prints help, a version or what is wrong with the arguments. A closed pipe is no error here either.
-fn usage(error: &clap::Error) -> Exit {
+fn usage(UsageError { error, variables }: &UsageError) -> Exit {
     let _ = error.print();
+    if !variables.is_empty() {
+        let _ = writeln!(std::io::stderr(), "note: check these environment variables: {}", variables.join(", "));
+    }
     if error.use_stderr() { Exit::BadInput } else { Exit::Holds }
 }

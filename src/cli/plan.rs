@@ -18,7 +18,7 @@ use super::stdin;
 use super::terminal::Terminal;
 
 /// What the argument SCENARIO stands for.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(crate) enum Source {
     /// A file.
     File(PathBuf),
@@ -27,25 +27,12 @@ pub(crate) enum Source {
     /// What standard input had: it can be read only once.
     Stdin(Vec<u8>),
     /// What came of Kubernetes manifests.
-    Manifests(String),
+    Manifests(Box<Imported>),
 }
 
 /// The scenario with what the command line changes in it.
 pub(crate) fn load(plan: &Plan, terminal: &Terminal) -> Result<Scenario, Failure> {
     Source::of(plan, terminal)?.scenario(plan)
-}
-
-/// What the manifests of a plan come to, with the objects behind its apps; `None` where it is none of manifests, or where
-/// they were read from standard input.
-pub(crate) fn imported(plan: &Plan) -> Result<Option<Imported>, Failure> {
-    if is_stdin(plan) || !names_manifests(plan) {
-        return Ok(None);
-    }
-    let paths: Vec<PathBuf> = std::iter::once(&plan.scenario).chain(&plan.more).cloned().collect();
-    let refused = |unusable: Unusable| Failure::Input(unusable.to_string());
-    let files = Files::read(&paths, &mut std::io::empty()).map_err(refused)?;
-    let options = Options { to: plan.to.clone(), ..Options::default() };
-    import(&files, &options).map(Some).map_err(refused)
 }
 
 /// Whether the argument stands for standard input. A file of this name is `./-`.
@@ -81,8 +68,10 @@ impl Source {
         };
         let files = Files::read(&paths, &mut &*stdin).map_err(refused)?;
         let imported = import(&files, &options).map_err(refused)?;
-        let shown: Vec<String> = paths.iter().map(|path| path.to_string_lossy().into_owned()).collect();
-        let command = reproduce(&[vec!["rollproof".to_owned(), "import".to_owned()], shown].concat());
+        let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
+        words.extend(paths.iter().map(|path| path.to_string_lossy().into_owned()));
+        words.extend(plan.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
+        let command = reproduce(&words);
         let doubts = match imported.messages.len() {
             0 => String::new(),
             1 => ", 1 warning".to_owned(),
@@ -91,7 +80,7 @@ impl Source {
         let line = imported.line();
         terminal
             .note(&format!("imported: {line}{doubts}\n  run `{}` to see the source of each value", escaped(&command)));
-        Ok(Source::Manifests(imported.scenario))
+        Ok(Source::Manifests(Box::new(imported)))
     }
 
     /// The scenario of a name: `scenarios/NAME.toml` here, so that whoever edits that file runs what it says now, or else
@@ -102,6 +91,14 @@ impl Source {
         let inside = Path::new(name).components().all(|part| matches!(part, Component::Normal(_)));
         let here = PathBuf::from(format!("scenarios/{name}.toml"));
         if inside && here.is_file() { Some(Source::File(here)) } else { shipped.map(Source::Shipped) }
+    }
+
+    /// The result of the import, if the input was Kubernetes manifests.
+    pub(crate) fn into_imported(self) -> Option<Imported> {
+        match self {
+            Source::Manifests(imported) => Some(*imported),
+            Source::File(_) | Source::Shipped(_) | Source::Stdin(_) => None,
+        }
     }
 
     /// Reads it, with the changes of this plan.
@@ -116,7 +113,7 @@ impl Source {
         }
         let read = |overrides: &[String]| {
             let read = match self {
-                Source::Manifests(text) => scenario::parse("<imported>", text, overrides, strategy),
+                Source::Manifests(imported) => scenario::parse("<imported>", &imported.scenario, overrides, strategy),
                 Source::File(path) => scenario::load(path, overrides, strategy),
                 Source::Shipped(one) => scenario::parse(&format!("{}.toml", one.name), one.text, overrides, strategy),
                 Source::Stdin(bytes) => scenario::parse_bytes("<stdin>", bytes, overrides, strategy),

@@ -1,8 +1,14 @@
 //! How the values of options are read, and what is said of those that cannot be.
 
+use std::convert::Infallible;
+
+use clap::builder::RangedI64ValueParser;
+use rollproof::observe::laws::{self, Law};
 use rollproof::prove::Part;
 use rollproof::prove::ask::RATE_MAX;
 use rollproof::report::formats::{self, Format};
+
+use super::aliases::{self, Scope};
 
 /// More parts than any proof has batches to spread.
 const PARTS_MAX: u32 = 10_000;
@@ -21,6 +27,17 @@ fn format_among(name: &str, has: impl Fn(&Format) -> bool) -> Result<&'static Fo
     let names = formats::CATALOG.iter().filter(|format| has(format)).map(|format| format.name);
     let names = names.collect::<Vec<_>>().join(", ");
     formats::find(name).filter(|format| has(format)).ok_or_else(|| format!("valid formats for this command: {names}"))
+}
+
+/// The real name of an invariant. An unknown name is passed on, so that `prove` can suggest the nearest one.
+pub(super) fn invariant(term: &str) -> Result<String, Infallible> {
+    let names: Vec<&str> = laws::CATALOG.iter().map(Law::name).collect();
+    Ok(aliases::resolve(Scope::Entry, term, &names).unwrap_or(term).to_owned())
+}
+
+/// Value parser for a number of threads.
+pub(super) fn jobs() -> RangedI64ValueParser<u32> {
+    clap::value_parser!(u32).range(1..=4096)
 }
 
 /// A share, above 0 and below 1.

@@ -14,6 +14,7 @@ mod formats;
 mod guide;
 mod import;
 mod labs;
+mod options;
 mod page;
 mod parts;
 mod prove;

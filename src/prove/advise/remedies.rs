@@ -102,7 +102,7 @@ pub static OF_APPS: [Remedy; 9] = [
     Remedy {
         key: "pre_stop",
         about: "adds a preStop delay that keeps the pod serving until kube-proxy and load balancers stop routing to it",
-        cost: "each pod takes that much longer to terminate",
+        cost: "pod termination is delayed by the length of the hook",
         field: "spec.template.spec.containers[0].lifecycle.preStop",
         offer: |plan, app| (of(plan, app).pre_stop < Span::secs(60)).then(|| "\"60s\"".to_owned()),
         weaker: &["\"5s\"", "\"10s\"", "\"15s\"", "\"20s\"", "\"30s\""],

@@ -1,0 +1,203 @@
+//! Combines the command line with `ROLLPROOF_*` environment variables.
+//!
+//! Each option declares its variable to clap, but clap's own handling is not enough. It rejects an empty variable,
+//! reports a conflict between a variable and a flag instead of preferring the flag, and ignores `ROLLPROOF_SET` when
+//! `--set` is given. So the command line is parsed twice: alone, and then with only the variables that apply.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+
+use clap::builder::{BoolishValueParser, TypedValueParser};
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
+
+use super::{Args, Command, Plan};
+
+/// The variable for `--set`.
+pub(super) const SET: &str = "ROLLPROOF_SET";
+
+/// Pairs of argument ids: the variable of the first is ignored when the second is on the command line.
+const OVERRIDDEN_BY: [(&str, &str); 5] =
+    [("quiet", "verbose"), ("verbose", "quiet"), ("write", "no_out"), ("no_out", "write"), ("no_out", "out")];
+
+/// Ids of the arguments that change the scenario.
+const SCENARIO_OPTIONS: [&str; 4] = ["to", "overrides", "strategy", "load"];
+
+/// The arguments of this process.
+pub(crate) struct Parsed {
+    pub(crate) args: Args,
+    /// Variables that change the scenario, which are easy to leave set by accident.
+    pub(crate) scenario_variables: Vec<String>,
+}
+
+/// Invalid arguments, or a request for help or the version.
+pub(crate) struct UsageError {
+    pub(crate) error: clap::Error,
+    /// The variables in use, if the command line is valid without them.
+    pub(crate) variables: Vec<String>,
+}
+
+/// Value parser for an on/off option, whose variable may be `1`, `true`, `yes`, `on` or their opposites.
+pub(super) fn switch() -> BoolishValueParser {
+    BoolishValueParser::new()
+}
+
+/// Parses the arguments and environment of this process.
+pub(crate) fn parse() -> Result<Parsed, UsageError> {
+    let typed = without_variables().try_get_matches().map_err(|error| {
+        let error = match error.kind() {
+            ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+                let documented = map_args(Args::command(), &|arg| arg.hide_env_values(true));
+                documented.try_get_matches().err().unwrap_or(error)
+            }
+            _ => error,
+        };
+        UsageError { error, variables: Vec::new() }
+    })?;
+    let given = on_command_line(&typed);
+    let used = variables_in_use(typed.subcommand_name(), &given);
+    let failed = |error| UsageError { error, variables: used.values().cloned().collect() };
+    let is_for_clap = |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET.as_ref());
+    let command = map_args(Args::command(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
+    let mut args = parse_with(command, std::env::args_os()).map_err(failed)?;
+    if let (Some(plan), Some(text)) = (plan_of(&mut args.command), std::env::var_os(SET)) {
+        let invalid = || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET} is not valid UTF-8\n")));
+        let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
+        // Overrides are applied after `--to`, so one from the environment would otherwise beat the flag.
+        overrides.retain(|setting| !(given.contains("to") && sets_target_version(setting)));
+        plan.overrides.splice(..0, overrides);
+    }
+    let scenario_variables = SCENARIO_OPTIONS.iter().filter_map(|id| used.get(*id).cloned()).collect();
+    Ok(Parsed { args, scenario_variables })
+}
+
+/// Parses a command line that an earlier process stored, ignoring this process's environment.
+pub(crate) fn parse_stored(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Args, clap::Error> {
+    parse_with(without_variables(), words)
+}
+
+fn parse_with(
+    command: clap::Command,
+    words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
+) -> Result<Args, clap::Error> {
+    Args::from_arg_matches(&command.try_get_matches_from(words)?)
+}
+
+fn without_variables() -> clap::Command {
+    map_args(Args::command(), &|arg| arg.env(None))
+}
+
+/// Applies `change` to every argument of the command and of its subcommands.
+fn map_args(command: clap::Command, change: &dyn Fn(Arg) -> Arg) -> clap::Command {
+    command.mut_args(change).mut_subcommands(|subcommand| map_args(subcommand, change))
+}
+
+/// Ids of the arguments that are on the command line.
+fn on_command_line(matches: &ArgMatches) -> BTreeSet<&str> {
+    let ids = matches.ids().map(clap::Id::as_str);
+    let own = ids.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
+    own.chain(matches.subcommand().into_iter().flat_map(|(_, matches)| on_command_line(matches))).collect()
+}
+
+/// Names of the variables that supply a value to this subcommand, by argument id.
+fn variables_in_use(subcommand: Option<&str>, given: &BTreeSet<&str>) -> BTreeMap<String, String> {
+    let root = Args::command();
+    let own = subcommand.and_then(|name| root.find_subcommand(name)).into_iter().flat_map(clap::Command::get_arguments);
+    let in_use = |arg: &Arg| {
+        let (id, name) = (arg.get_id().as_str(), arg.get_env()?);
+        let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
+        let is_switch = matches!(arg.get_action(), ArgAction::SetTrue);
+        let is_off = is_switch && matches!(switch().parse_ref(&root, None, &value), Ok(false));
+        let is_overridden = given.contains(id) && name != SET
+            || OVERRIDDEN_BY.iter().any(|(option, by)| *option == id && given.contains(by));
+        (!is_off && !is_overridden).then(|| (id.to_owned(), name.to_string_lossy().into_owned()))
+    };
+    root.get_arguments().chain(own).filter_map(in_use).collect()
+}
+
+fn plan_of(command: &mut Command) -> Option<&mut Plan> {
+    match command {
+        Command::Run(run) => Some(&mut run.plan),
+        Command::Prove(prove) => Some(&mut prove.plan),
+        Command::Advise(advise) => Some(&mut advise.plan),
+        Command::Compare(compare) => Some(&mut compare.plan),
+        Command::Rare(rare) => Some(&mut rare.plan),
+        Command::Check(check) => Some(&mut check.plan),
+        Command::Init(_)
+        | Command::Merge(_)
+        | Command::Verify(_)
+        | Command::Explain(_)
+        | Command::Fidelity(_)
+        | Command::Import(_)
+        | Command::Lab(_)
+        | Command::List(_)
+        | Command::Show(_)
+        | Command::Guide { .. }
+        | Command::Schema { .. }
+        | Command::Completions { .. }
+        | Command::Man { .. } => None,
+    }
+}
+
+fn sets_target_version(setting: &str) -> bool {
+    setting.split_once('=').is_some_and(|(path, _)| path.trim() == "cluster.version.to")
+}
+
+/// Splits the value of `ROLLPROOF_SET` at newlines and semicolons outside TOML strings, and drops blank entries.
+fn split_overrides(text: &str) -> Vec<String> {
+    let (mut overrides, mut start, mut at) = (Vec::new(), 0, 0);
+    let mut quote: Option<&str> = None;
+    let bytes = text.as_bytes();
+    while at < bytes.len() {
+        let starts_with = |mark: &&str| bytes[at..].starts_with(mark.as_bytes());
+        at += match quote {
+            // Only basic (double-quoted) strings have escapes.
+            Some(open) if open.starts_with('"') && bytes[at] == b'\\' => 2,
+            Some(_) => quote.take_if(|open| starts_with(open)).map_or(1, str::len),
+            None if matches!(bytes[at], b';' | b'\n') => {
+                overrides.push(&text[start..at]);
+                start = at + 1;
+                1
+            }
+            None => {
+                quote = ["\"\"\"", "'''", "\"", "'"].into_iter().find(starts_with);
+                quote.map_or(1, str::len)
+            }
+        };
+    }
+    overrides.push(&text[start..]);
+    overrides.into_iter().map(str::trim).filter(|setting| !setting.is_empty()).map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_option_of_run_has_a_variable_in_every_command_that_shares_it() {
+        let root = Args::command();
+        let run = root.find_subcommand("run").expect("run is a command");
+        let options: Vec<&str> = root.get_arguments().chain(run.get_arguments()).filter_map(Arg::get_long).collect();
+        assert!(options.len() >= 13, "{options:?}");
+        for command in root.get_subcommands().chain([&root]) {
+            for arg in command.get_arguments() {
+                let Some(long) = arg.get_long().filter(|long| options.contains(long)) else { continue };
+                let variable = format!("ROLLPROOF_{}", long.to_uppercase().replace('-', "_"));
+                assert_eq!(arg.get_env(), Some(variable.as_ref()), "{} --{long}", command.get_name());
+            }
+        }
+    }
+
+    #[test]
+    fn overrides_are_split_outside_toml_strings() {
+        assert_eq!(split_overrides("a=1; b=[1, 2]\r\n\n c={ d = 3 };"), ["a=1", "b=[1, 2]", "c={ d = 3 }"]);
+        for one in
+            [r#"a="x;y""#, r#"a="x\";y""#, r"a='x\'", r#"a="it's;ü""#, "a=\"\"\"x\";\ny\"\"\"", "a=''", "'a;b'=1"]
+        {
+            assert_eq!(split_overrides(&format!("{one};b=2")), [one, "b=2"]);
+        }
+        assert_eq!(split_overrides("a=\"unclosed;\\"), ["a=\"unclosed;\\"]);
+        assert!(split_overrides(" ;\n").is_empty());
+    }
+}

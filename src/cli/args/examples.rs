@@ -1,0 +1,188 @@
+//! Text shown at the end of each command's help. Lines must fit 80 columns, because clap would wrap a longer command.
+//! `tests/command/options.rs` checks that every example parses.
+
+pub(super) const ROOT: &str = "\
+Examples:
+  # Create a scenario, simulate it once, then test it with injected faults
+  rollproof init
+  rollproof run upgrade.toml
+  rollproof prove upgrade.toml
+
+  # Simulate an upgrade of your own Kubernetes manifests
+  rollproof run manifests/
+
+Environment:
+  Options marked [env: NAME] can also be set with that environment variable.
+  The command line takes precedence, and an empty variable counts as unset.
+  For on/off options such as ROLLPROOF_QUIET, use 1, true, 0 or false.
+
+Exit codes:
+    0  success: the upgrade meets its objective, or the check passed
+    1  refuted: the upgrade violates an invariant or misses its objective, or
+       a check such as `verify` or `fidelity` failed
+    2  invalid usage, invalid scenario or unreadable input
+    3  undecided: a limit was reached before a verdict
+    5  output could not be written
+   70  internal error
+  130  interrupted";
+
+pub(super) const INIT: &str = "\
+Examples:
+  # Create upgrade.toml
+  rollproof init
+
+  # Start from a built-in scenario
+  rollproof init my-cluster.toml --from stuck-pdb";
+
+pub(super) const RUN: &str = "\
+Examples:
+  # Simulate a built-in scenario
+  rollproof run no-prestop
+
+  # Simulate an upgrade of your own manifests on GKE
+  rollproof run manifests/ --strategy gke-surge --to 1.34
+
+  # Change a setting and use another random seed
+  rollproof run upgrade.toml --set app.web.replicas=4 --seed 7";
+
+pub(super) const PROVE: &str = "\
+Examples:
+  # Check the scenario's objective, with up to one injected fault
+  rollproof prove upgrade.toml
+
+  # Check only PodDisruptionBudgets and etcd quorum, with up to two faults
+  rollproof prove upgrade.toml --invariants pdb,etcd-quorum --faults 2
+
+  # In CI, fail only on a regression
+  rollproof prove upgrade.toml --baseline baseline.json --write junit";
+
+pub(super) const ADVISE: &str = "\
+Examples:
+  # Suggest fixes that do not add replicas
+  rollproof advise no-prestop --keep app.web.replicas
+
+  # Write the fixes for your manifests as a Kustomize component
+  rollproof advise manifests/ --patch fixes/";
+
+pub(super) const COMPARE: &str = "\
+Examples:
+  # Compare two upgrade strategies
+  rollproof compare upgrade.toml --strategies kops,kubeadm
+
+  # Compare preStop hook durations
+  rollproof compare upgrade.toml --vary app.web.pre_stop=0s,5s,15s";
+
+pub(super) const RARE: &str = "\
+Examples:
+  # Check that etcd loses quorum in fewer than 0.1% of upgrades
+  rollproof rare rare-quorum --of etcd-quorum --bound 0.001";
+
+pub(super) const MERGE: &str = "\
+Examples:
+  # Split a proof into two shards, then combine them
+  rollproof prove upgrade.toml --shard 1/2 --out shard1
+  rollproof prove upgrade.toml --shard 2/2 --out shard2
+  rollproof merge shard1 shard2";
+
+pub(super) const VERIFY: &str = "\
+Examples:
+  # Repeat every run in the certificate
+  rollproof verify certificate.json
+
+  # Spot-check one batch of runs in ten
+  rollproof verify certificate.json --every 10";
+
+pub(super) const EXPLAIN: &str = "\
+Examples:
+  # Explain a failed run; `run` prints the directory after \"written:\"
+  rollproof explain output/no-prestop/*-seed1";
+
+pub(super) const FIDELITY: &str = "\
+Examples:
+  # Compare the simulator with the built-in measurements of an etcd failure
+  rollproof fidelity --only etcdkill";
+
+pub(super) const CHECK: &str = "\
+Examples:
+  # Report errors and risky settings
+  rollproof check upgrade.toml
+
+  # Show the default values that apply
+  rollproof check upgrade.toml --resolved";
+
+pub(super) const IMPORT: &str = "\
+Examples:
+  # Generate a scenario from the manifests of one namespace
+  rollproof import manifests/ --namespace shop > upgrade.toml
+
+  # Export a live cluster with kubectl and simulate its upgrade
+  $(rollproof import --print-command) | rollproof run -";
+
+pub(super) const LAB: &str = "\
+Examples:
+  # List the labs
+  rollproof lab
+
+  # Start the first lab
+  rollproof lab start 1 lab1";
+
+pub(super) const LAB_START: &str = "\
+Examples:
+  # Start lab 1 in the directory lab1
+  rollproof lab start 1 lab1";
+
+pub(super) const LAB_CHECK: &str = "\
+Examples:
+  # Check your solution in the directory lab1
+  rollproof lab check lab1";
+
+pub(super) const LAB_HINT: &str = "\
+Examples:
+  # Show the next hint for the lab in the directory lab1
+  rollproof lab hint lab1";
+
+pub(super) const LAB_STATUS: &str = "\
+Examples:
+  # Export the progress of a class that has one directory per student
+  rollproof lab status class/ --csv > progress.csv";
+
+pub(super) const LAB_ANSWERS: &str = "\
+Examples:
+  # Show the reference solution for lab 1
+  rollproof lab answers 1";
+
+pub(super) const LIST: &str = "\
+Examples:
+  # List the invariants that an upgrade can be checked against
+  rollproof list invariants
+
+  # Show how the upgrade strategies differ from each other
+  rollproof list strategies --verbose";
+
+pub(super) const SHOW: &str = "\
+Examples:
+  # Describe an upgrade strategy and its settings
+  rollproof show eks-managed
+
+  # Describe the PodDisruptionBudget invariant
+  rollproof show pdb";
+
+pub(super) const GUIDE: &str = "\
+Examples:
+  # Read the getting-started page
+  rollproof guide first";
+
+pub(super) const SCHEMA: &str = "\
+Examples:
+  # Save the schema for scenario files, for use in an editor
+  rollproof schema scenario > scenario.schema.json";
+
+pub(super) const COMPLETIONS: &str = "\
+Examples:
+  # Save the completion script for Bash
+  rollproof completions bash > rollproof.bash";
+
+pub(super) const MAN: &str = "\
+Examples:
+  # Read the man page for `rollproof prove`
+  rollproof man prove | man -l -";

@@ -1,0 +1,314 @@
+//! Command-line arguments. Doc comments in this module and its children are the help text.
+
+mod environment;
+mod examples;
+mod simulation;
+
+use std::path::PathBuf;
+
+use clap::{Parser, Subcommand, ValueEnum};
+use clap_complete::Shell;
+use rollproof::import::{Pattern, Selector};
+
+use super::aliases;
+pub(crate) use environment::{Parsed, UsageError, parse, parse_stored};
+pub(crate) use simulation::{Advise, Check, Compare, Explain, Fidelity, Merge, Plan, Prove, Rare, Run, Verify};
+
+/// Help heading of the options that every command accepts.
+const GLOBAL: &str = "Global options";
+/// Help heading of the options that select what `import` reads.
+const FILTER: &str = "Filter options";
+
+/// Simulate a Kubernetes upgrade to prove or refute that it is zero-downtime
+#[derive(Debug, Parser)]
+#[command(name = "rollproof", version, max_term_width = 80, after_help = examples::ROOT)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    pub(crate) command: Command,
+
+    /// Format of the result on stdout
+    #[arg(short, long, global = true, value_enum, default_value_t = Form::Text, value_name = "FORMAT")]
+    #[arg(env = "ROLLPROOF_OUTPUT", help_heading = GLOBAL)]
+    pub(crate) output: Form,
+
+    /// When to color stdout; `auto` respects NO_COLOR, CLICOLOR_FORCE and TERM=dumb
+    #[arg(long, global = true, value_enum, default_value_t = When::Auto, value_name = "WHEN")]
+    #[arg(env = "ROLLPROOF_COLOR", help_heading = GLOBAL)]
+    pub(crate) color: When,
+
+    /// Print only the verdict and errors
+    #[arg(short, long, global = true, conflicts_with = "verbose", value_parser = environment::switch())]
+    #[arg(env = "ROLLPROOF_QUIET", help_heading = GLOBAL)]
+    pub(crate) quiet: bool,
+
+    /// Print more detail about the run on stderr
+    #[arg(short, long, global = true, value_parser = environment::switch())]
+    #[arg(env = "ROLLPROOF_VERBOSE", help_heading = GLOBAL)]
+    pub(crate) verbose: bool,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Create a starter scenario file that describes a cluster and its upgrade
+    #[command(after_help = examples::INIT)]
+    Init(Init),
+    /// Simulate one upgrade and report its timeline, lost requests and verdict
+    #[command(after_help = examples::RUN)]
+    Run(Run),
+    /// Prove or refute zero downtime over many random seeds and injected faults
+    #[command(after_help = examples::PROVE)]
+    Prove(Prove),
+    /// Find and test the fewest configuration changes that make an upgrade safe
+    #[command(after_help = examples::ADVISE)]
+    Advise(Advise),
+    /// Compare upgrade strategies, or values of one setting, on the same random seeds
+    #[command(after_help = examples::COMPARE)]
+    Compare(Compare),
+    /// Estimate the probability of a rare failure, such as losing etcd quorum
+    #[command(after_help = examples::RARE)]
+    Rare(Rare),
+    /// Combine the shards written by `prove --shard` or `compare --shard`
+    #[command(after_help = examples::MERGE)]
+    Merge(Merge),
+    /// Verify a proof certificate by repeating all or some of its simulation runs
+    #[command(after_help = examples::VERIFY)]
+    Verify(Verify),
+    /// Show the chain of events behind a failure found by `run` or `prove`
+    #[command(after_help = examples::EXPLAIN)]
+    Explain(Explain),
+    /// Compare the simulator's predictions with measurements from real clusters
+    #[command(after_help = examples::FIDELITY)]
+    Fidelity(Fidelity),
+    /// Validate a scenario and report risky settings without simulating the upgrade
+    #[command(after_help = examples::CHECK)]
+    Check(Check),
+    /// Generate a scenario from manifests, kubectl output, or kOps, Cluster API or eksctl files
+    #[command(after_help = examples::IMPORT)]
+    Import(Import),
+    /// Work through hands-on exercises about Kubernetes upgrades
+    #[command(after_help = examples::LAB)]
+    Lab(Labs),
+    /// List the built-in upgrade strategies, scenarios, faults, invariants and more
+    #[command(after_help = examples::LIST)]
+    List(List),
+    /// Describe an upgrade strategy, scenario, fault or invariant and its settings
+    #[command(after_help = examples::SHOW)]
+    Show(Show),
+    /// Print a page of the user guide, or list its pages
+    #[command(after_help = examples::GUIDE)]
+    Guide {
+        /// Name of the guide page [default: list the pages]
+        page: Option<String>,
+    },
+    /// Print the JSON Schema for scenario files or run results
+    #[command(after_help = examples::SCHEMA)]
+    Schema {
+        /// Which JSON Schema to print
+        #[arg(value_enum, default_value_t = SchemaOf::Scenario, value_name = "DOCUMENT")]
+        of: SchemaOf,
+    },
+    /// Print a shell completion script
+    #[command(after_help = examples::COMPLETIONS)]
+    Completions {
+        /// Shell to generate the completion script for
+        #[arg(value_enum)]
+        shell: Shell,
+    },
+    /// Print the man page for rollproof or one of its commands
+    #[command(after_help = examples::MAN)]
+    Man {
+        /// Command to print the man page for, such as `run`
+        command: Option<String>,
+    },
+}
+
+/// `rollproof init`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Init {
+    /// Scenario file to create (must not exist), or `-` for stdout
+    #[arg(default_value = "upgrade.toml")]
+    pub(crate) file: PathBuf,
+
+    /// Copy this built-in scenario (see `rollproof list scenarios`)
+    #[arg(long, value_name = "NAME")]
+    pub(crate) from: Option<String>,
+}
+
+/// `rollproof import`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Import {
+    /// Files or directories to import (read recursively), or `-` for stdin
+    #[arg(value_name = "PATH", required_unless_present_any = ["filename", "print_command"])]
+    pub(crate) paths: Vec<PathBuf>,
+
+    /// File or directory to import, as with `kubectl -f`; can be repeated
+    #[arg(short, long, value_name = "PATH")]
+    pub(crate) filename: Vec<PathBuf>,
+
+    /// Exit 1 if the import has warnings, assumed values or fields that are not simulated
+    #[arg(long)]
+    pub(crate) strict: bool,
+
+    /// Print the kubectl command that exports the needed objects from a live cluster
+    #[arg(long)]
+    pub(crate) print_command: bool,
+
+    /// Kubernetes version to upgrade to, such as 1.34 [default: next minor version]
+    #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO)]
+    pub(crate) to: Option<String>,
+
+    /// Upgrade strategy (see `rollproof list strategies`) [default: detected from the input]
+    #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = simulation::SCENARIO)]
+    pub(crate) strategy: Option<String>,
+
+    /// Import only these namespaces (comma-separated)
+    #[arg(short, long, value_name = "NAME", value_delimiter = ',', help_heading = FILTER)]
+    pub(crate) namespace: Vec<String>,
+
+    /// Import only workloads that match this label selector, such as app=web,tier!=cache
+    #[arg(short = 'l', long, value_name = "LABELS", help_heading = FILTER)]
+    pub(crate) selector: Option<Selector>,
+
+    /// Skip files, namespaces or NAMESPACE/NAME objects that match this pattern; `*` matches any text
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',', help_heading = FILTER)]
+    pub(crate) exclude: Vec<Pattern>,
+}
+
+/// `rollproof lab`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Labs {
+    /// `None` lists the labs.
+    #[command(subcommand)]
+    pub(crate) action: Option<LabAction>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum LabAction {
+    /// Create a lab's files in a directory and print the instructions
+    #[command(after_help = examples::LAB_START)]
+    Start {
+        /// Lab number, as listed by `rollproof lab`
+        number: usize,
+        /// Directory to create the lab's files in
+        dir: PathBuf,
+    },
+    /// Check your solution: exits 0 if it passes, 1 if it fails, 2 if a file is invalid
+    #[command(after_help = examples::LAB_CHECK)]
+    Check {
+        /// Directory created by `rollproof lab start`
+        dir: PathBuf,
+    },
+    /// Show the next hint for a lab
+    #[command(after_help = examples::LAB_HINT)]
+    Hint {
+        /// Directory created by `rollproof lab start`
+        dir: PathBuf,
+    },
+    /// Check every lab under a directory and report each student's progress
+    #[command(after_help = examples::LAB_STATUS)]
+    Status {
+        /// Directory of one lab, of one student's labs, or of a whole class
+        #[arg(default_value = ".")]
+        dir: PathBuf,
+
+        /// Print the progress table as CSV
+        #[arg(long)]
+        csv: bool,
+    },
+    /// Test and explain the reference solutions (for teachers)
+    #[command(after_help = examples::LAB_ANSWERS)]
+    Answers {
+        /// Lab number [default: all labs]
+        number: Option<usize>,
+    },
+}
+
+/// `rollproof list`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct List {
+    /// Category to list [default: all categories]
+    #[arg(value_enum, ignore_case = true)]
+    pub(crate) kind: Option<Kind>,
+}
+
+/// `rollproof show`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Show {
+    /// A name from `rollproof list`, or a Kubernetes term such as pdb, hpa or preStop
+    pub(crate) name: String,
+}
+
+/// Documents that have a JSON Schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum SchemaOf {
+    /// Scenario files, for validation and completion in editors
+    Scenario,
+    /// The result.json written by `rollproof run`
+    Result,
+}
+
+/// Format of the result on stdout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Form {
+    /// Human-readable report
+    Text,
+    /// Machine-readable JSON
+    Json,
+}
+
+/// When to use color.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum When {
+    /// Use color if stdout is a terminal
+    Auto,
+    /// Always use color
+    Always,
+    /// Never use color
+    Never,
+}
+
+/// Categories of `rollproof list`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Kind {
+    /// Cluster upgrade tools and procedures
+    #[value(aliases = aliases::of_category("strategies"))]
+    Strategies,
+    /// Built-in scenarios, and those in ./scenarios
+    #[value(aliases = aliases::of_category("scenarios"))]
+    Scenarios,
+    /// Workload rollout tools, such as Argo Rollouts
+    #[value(aliases = aliases::of_category("rollouts"))]
+    Rollouts,
+    /// Failures that can be injected during an upgrade
+    #[value(aliases = aliases::of_category("faults"))]
+    Faults,
+    /// Other automation, such as autoscalers and node repair
+    #[value(aliases = aliases::of_category("actors"))]
+    Actors,
+    /// Properties an upgrade must preserve (alias: laws)
+    #[value(name = "invariants", aliases = aliases::of_category("invariants"))]
+    Laws,
+    /// Report formats for --write
+    #[value(aliases = aliases::of_category("formats"))]
+    Formats,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::CommandFactory;
+
+    #[test]
+    fn the_arguments_are_consistent() {
+        Args::command().debug_assert();
+    }
+
+    #[test]
+    fn every_option_of_a_run_is_understood() {
+        let line = "rollproof run plan.toml --seed 7 --set a=1 --set b.c=\"x\" --strategy kops-1.15 -o json --out o --jobs 2 -q";
+        let args = parse_stored(line.split(' ')).expect("it parses");
+        let Command::Run(run) = args.command else { panic!("it is a run") };
+        assert_eq!((run.seed, run.plan.overrides.len(), run.jobs), (7, 2, Some(2)));
+        assert_eq!((args.output, args.quiet), (Form::Json, true));
+    }
+}

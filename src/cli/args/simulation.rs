@@ -1,0 +1,329 @@
+//! Arguments of the commands that simulate a scenario or read the results.
+
+use std::path::PathBuf;
+
+use rollproof::prove::Part;
+use rollproof::prove::ask::{FAULTS_MAX, SEEDS_MAX};
+use rollproof::report::formats::Format;
+
+use super::environment;
+use crate::cli::values;
+
+// Help headings.
+pub(super) const SCENARIO: &str = "Scenario options";
+const FAULTS: &str = "Fault injection options";
+const VERDICT: &str = "Verdict options";
+const COMPARISON: &str = "Comparison options";
+const ESTIMATE: &str = "Estimation options";
+const SEARCH: &str = "Search options";
+const EXECUTION: &str = "Execution options";
+const FILES: &str = "Output file options";
+
+/// A scenario and the changes that the command line makes to it.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct Plan {
+    /// Scenario file, built-in scenario name, Kubernetes manifest file or directory, or `-` for stdin
+    pub(crate) scenario: PathBuf,
+
+    /// Additional manifest files or directories for the same cluster
+    #[arg(value_name = "MANIFESTS")]
+    pub(crate) more: Vec<PathBuf>,
+
+    /// Kubernetes version to upgrade to, such as 1.34 [default: from the scenario; for manifests, the next minor
+    /// version]
+    #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = SCENARIO)]
+    pub(crate) to: Option<String>,
+
+    /// Override a scenario key with a TOML value; can be repeated. ROLLPROOF_SET takes several overrides, separated by
+    /// newlines or by `;` outside quotes, and is applied before any --set flags
+    #[arg(long = "set", env = environment::SET, value_name = "PATH=VALUE", help_heading = SCENARIO)]
+    pub(crate) overrides: Vec<String>,
+
+    /// Use this upgrade strategy instead of the scenario's (see `rollproof list strategies`)
+    #[arg(long, env = "ROLLPROOF_STRATEGY", value_name = "NAME", help_heading = SCENARIO)]
+    pub(crate) strategy: Option<String>,
+
+    /// Multiply every client's request rate and stream count by this factor
+    #[arg(long, env = "ROLLPROOF_LOAD", value_name = "FACTOR", value_parser = values::times, help_heading = SCENARIO)]
+    pub(crate) load: Option<f64>,
+}
+
+/// `rollproof run`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Run {
+    #[command(flatten)]
+    pub(crate) plan: Plan,
+
+    /// Random seed; the same seed reproduces the same run
+    #[arg(long, default_value_t = 1, env = "ROLLPROOF_SEED", value_name = "N", help_heading = EXECUTION)]
+    pub(crate) seed: u64,
+
+    /// Number of threads; has no effect here, because a single run uses one thread
+    #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::jobs(), help_heading = EXECUTION)]
+    pub(crate) jobs: Option<u32>,
+
+    /// Also write reports in these formats, such as junit,html (see `rollproof list formats`)
+    #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = values::format)]
+    #[arg(env = "ROLLPROOF_WRITE", help_heading = FILES)]
+    pub(crate) write: Vec<&'static Format>,
+
+    /// Output directory for result.json, report.txt and charts
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = FILES)]
+    pub(crate) out: PathBuf,
+
+    /// Print the result without writing any files
+    #[arg(long, conflicts_with = "write", value_parser = environment::switch())]
+    #[arg(env = "ROLLPROOF_NO_OUT", help_heading = FILES)]
+    pub(crate) no_out: bool,
+}
+
+/// `rollproof prove`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Prove {
+    #[command(flatten)]
+    pub(crate) plan: Plan,
+
+    /// Maximum number of faults to inject in one run
+    #[arg(long, default_value_t = 1, value_name = "K", help_heading = FAULTS)]
+    #[arg(value_parser = clap::value_parser!(u32).range(0..=i64::from(FAULTS_MAX)))]
+    pub(crate) faults: u32,
+
+    /// Faults to inject: names from `rollproof list faults`, or the sets core, independent and correlated
+    #[arg(long, default_value = "independent", value_name = "KIND", value_delimiter = ',', help_heading = FAULTS)]
+    pub(crate) kinds: Vec<String>,
+
+    /// Also estimate the probability that the upgrade fails if faults occur randomly at this hourly rate
+    #[arg(long, value_name = "RATE", value_parser = values::per_hour, help_heading = FAULTS)]
+    pub(crate) faults_per_hour: Option<f64>,
+
+    /// Test every fault injection point, instead of one from each group of equivalent points
+    #[arg(long, help_heading = FAULTS)]
+    pub(crate) all: bool,
+
+    /// Invariants to check (see `rollproof list invariants`) [default: those in the scenario's objective]
+    #[arg(long = "invariants", visible_alias = "laws", value_name = "NAME", value_delimiter = ',')]
+    #[arg(value_parser = values::invariant, help_heading = VERDICT)]
+    pub(crate) laws: Vec<String>,
+
+    /// Maximum number of random seeds to run for each number of faults
+    #[arg(long, default_value_t = 10_000, env = "ROLLPROOF_SEEDS", value_name = "N", help_heading = VERDICT)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
+    pub(crate) seeds: u64,
+
+    /// Run random seeds until the fraction of failing runs is shown to be below this bound
+    #[arg(long, default_value_t = 0.001, value_name = "RATE", value_parser = values::share, help_heading = VERDICT)]
+    pub(crate) bound: f64,
+
+    /// Statistical confidence level for --bound
+    #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::share, help_heading = VERDICT)]
+    pub(crate) confidence: f64,
+
+    /// Skip the static checks for risky settings (those of `rollproof check`)
+    #[arg(long, help_heading = VERDICT)]
+    pub(crate) no_static: bool,
+
+    /// Compare the result with this baseline file: exit 1 on a regression, but not on a failure already in the baseline
+    #[arg(long, value_name = "FILE", help_heading = VERDICT)]
+    pub(crate) baseline: Option<PathBuf>,
+
+    /// Save the current result in the --baseline file
+    #[arg(long, requires = "baseline", help_heading = VERDICT)]
+    pub(crate) update_baseline: bool,
+
+    /// Stop at the first failing runs, and do not minimize the counterexample
+    #[arg(long, help_heading = EXECUTION)]
+    pub(crate) fail_fast: bool,
+
+    /// Stop after this much wall-clock time, such as 90s or 10m, and report what was not tested
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, help_heading = EXECUTION)]
+    pub(crate) time_budget: Option<std::time::Duration>,
+
+    /// Run only shard K of N; combine the shards with `rollproof merge`
+    #[arg(long, value_name = "K/N", value_parser = values::part, help_heading = EXECUTION)]
+    #[arg(conflicts_with_all = ["baseline", "fail_fast", "time_budget"])]
+    pub(crate) shard: Option<Part>,
+
+    /// Number of threads; does not affect the result
+    #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::jobs(), help_heading = EXECUTION)]
+    pub(crate) jobs: Option<u32>,
+
+    /// Also write reports in these formats, such as junit,html (see `rollproof list formats`)
+    #[arg(long, value_name = "FORMAT", value_delimiter = ',', value_parser = values::proof_format)]
+    #[arg(env = "ROLLPROOF_WRITE", help_heading = FILES)]
+    pub(crate) write: Vec<&'static Format>,
+
+    /// Output directory for result.json, report.txt, the proof certificate and any counterexample
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = FILES)]
+    pub(crate) out: PathBuf,
+}
+
+/// `rollproof advise`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Advise {
+    #[command(flatten)]
+    pub(crate) plan: Plan,
+
+    /// Do not suggest changes to this scenario key or table, such as app.web.replicas or strategy; can be repeated
+    #[arg(long, value_name = "PATH", help_heading = SEARCH)]
+    pub(crate) keep: Vec<String>,
+
+    /// Number of random seeds to test the changes with [default: 200, or fewer if runs are long]
+    #[arg(long, env = "ROLLPROOF_SEEDS", value_name = "N", help_heading = SEARCH)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    pub(crate) seeds: Option<u64>,
+
+    /// Number of threads; does not affect the result
+    #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::jobs(), help_heading = SEARCH)]
+    pub(crate) jobs: Option<u32>,
+
+    /// Write the scenario with the suggested changes to this new file
+    #[arg(long, value_name = "FILE", help_heading = FILES)]
+    pub(crate) apply: Option<PathBuf>,
+
+    /// Write the suggested changes to this new directory as a Kustomize component; the input must be manifests
+    #[arg(long, value_name = "DIR", help_heading = FILES)]
+    pub(crate) patch: Option<PathBuf>,
+}
+
+/// `rollproof compare`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Compare {
+    #[command(flatten)]
+    pub(crate) plan: Plan,
+
+    /// Upgrade strategies to compare (comma-separated)
+    #[arg(long, value_name = "NAME", value_delimiter = ',', conflicts_with = "vary", help_heading = COMPARISON)]
+    pub(crate) strategies: Vec<String>,
+
+    /// Scenario key and the values to compare, such as app.web.replicas=2,4
+    #[arg(long, value_name = "PATH=A,B", help_heading = COMPARISON)]
+    pub(crate) vary: Option<String>,
+
+    /// Number of random seeds; every variant runs with the same seeds
+    #[arg(long, default_value_t = 200, env = "ROLLPROOF_SEEDS", value_name = "N", help_heading = COMPARISON)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    pub(crate) seeds: u64,
+
+    /// Confidence level of the reported intervals
+    #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::share, help_heading = COMPARISON)]
+    pub(crate) confidence: f64,
+
+    /// Run only shard K of N; combine the shards with `rollproof merge`
+    #[arg(long, value_name = "K/N", value_parser = values::part, help_heading = EXECUTION)]
+    pub(crate) shard: Option<Part>,
+
+    /// Number of threads; does not affect the result
+    #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::jobs(), help_heading = EXECUTION)]
+    pub(crate) jobs: Option<u32>,
+
+    /// Output directory for result.json, report.txt and charts
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR", help_heading = FILES)]
+    pub(crate) out: PathBuf,
+}
+
+/// `rollproof rare`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Rare {
+    #[command(flatten)]
+    pub(crate) plan: Plan,
+
+    /// Failure to estimate: etcd-quorum (etcd loses quorum) or ready:NAME (workload NAME has no Ready pod)
+    #[arg(long, default_value = "etcd-quorum", value_name = "EVENT", help_heading = ESTIMATE)]
+    pub(crate) of: String,
+
+    /// Number of runs at each level of the multilevel splitting estimator; more runs give a more precise estimate
+    #[arg(long, default_value_t = 500, value_name = "N", help_heading = ESTIMATE)]
+    #[arg(value_parser = clap::value_parser!(u64).range(2..=1_000_000))]
+    pub(crate) effort: u64,
+
+    /// Number of independent estimates used to compute the confidence interval
+    #[arg(long, default_value_t = 32, value_name = "N", help_heading = ESTIMATE)]
+    #[arg(value_parser = clap::value_parser!(u64).range(2..=100_000))]
+    pub(crate) replicates: u64,
+
+    /// Confidence level of the reported interval
+    #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::share, help_heading = ESTIMATE)]
+    pub(crate) confidence: f64,
+
+    /// Highest acceptable probability: exit 0 if the estimate is below it, 1 if above, 3 if inconclusive
+    #[arg(long, value_name = "P", value_parser = values::share, help_heading = ESTIMATE)]
+    pub(crate) bound: Option<f64>,
+
+    /// Number of threads; does not affect the result
+    #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::jobs(), help_heading = EXECUTION)]
+    pub(crate) jobs: Option<u32>,
+}
+
+/// `rollproof verify`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Verify {
+    /// The certificate.json written by `rollproof prove`
+    pub(crate) certificate: PathBuf,
+
+    /// Repeat only every Nth batch of runs, for a faster spot check
+    #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) every: u32,
+
+    /// Number of threads; does not affect the result
+    #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::jobs())]
+    pub(crate) jobs: Option<u32>,
+}
+
+/// `rollproof merge`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Merge {
+    /// Output directories of `prove --shard` or `compare --shard`
+    #[arg(required = true, value_name = "DIR")]
+    pub(crate) parts: Vec<PathBuf>,
+
+    /// Output directory for the combined result
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR")]
+    pub(crate) out: PathBuf,
+
+    /// Number of threads for any runs that the shards did not cover; does not affect the result
+    #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::jobs())]
+    pub(crate) jobs: Option<u32>,
+}
+
+/// `rollproof explain`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Explain {
+    /// Result directory written by `run` or `prove`, or the result.json in it
+    pub(crate) result: PathBuf,
+}
+
+/// `rollproof fidelity`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Fidelity {
+    /// Measurement files in JSON Lines format [default: the built-in measurements]
+    #[arg(long, value_name = "FILE", num_args = 1..)]
+    pub(crate) measured: Vec<PathBuf>,
+
+    /// Number of random seeds to simulate for each configuration of each experiment
+    #[arg(long, default_value_t = 1000, env = "ROLLPROOF_SEEDS", value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u64).range(20..=100_000))]
+    pub(crate) seeds: u64,
+
+    /// Compare only this experiment, such as etcdkill
+    #[arg(long, value_name = "EXPERIMENT")]
+    pub(crate) only: Option<String>,
+
+    /// Output directory for result.json, report.txt and charts
+    #[arg(long, default_value = "output", env = "ROLLPROOF_OUT", value_name = "DIR")]
+    pub(crate) out: PathBuf,
+
+    /// Number of threads; does not affect the result
+    #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::jobs())]
+    pub(crate) jobs: Option<u32>,
+}
+
+/// `rollproof check`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Check {
+    #[command(flatten)]
+    pub(crate) plan: Plan,
+
+    /// Print the scenario with all defaults filled in, and the source of each default
+    #[arg(long)]
+    pub(crate) resolved: bool,
+}

@@ -1,0 +1,319 @@
+//! Help text, aliases and environment variables.
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use serde_json::Value;
+
+use crate::common;
+
+const SCENARIO: &str = r#"schema = 1
+[cluster]
+version = { from = "1.32.0", to = "1.33.0" }
+[[node_pool]]
+name = "workers"
+count = 2
+[app.web]
+replicas = 2
+[app.web.traffic.users]
+from = "pool:workers"
+rps = 10
+[strategy]
+name = "kubeadm"
+"#;
+
+/// A Deployment without a preStop hook, and its Service.
+const MANIFESTS: &str = "
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      containers:
+      - {name: web, image: nginx, readinessProbe: {httpGet: {path: /, port: 80}}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {selector: {app: web}, ports: [{port: 80}]}
+";
+
+/// Options that keep a proof to a few runs.
+const SHORT_PROOF: &str = "prove plan.toml --faults 0 --bound 0.5 --seeds 8";
+
+struct Finished {
+    code: Option<i32>,
+    stdout: String,
+    stderr: String,
+}
+
+/// A working directory that contains `plan.toml` and `web.yaml`.
+struct Workspace(tempfile::TempDir);
+
+impl Workspace {
+    fn new() -> Workspace {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("plan.toml"), SCENARIO).unwrap();
+        std::fs::write(dir.path().join("web.yaml"), MANIFESTS).unwrap();
+        Workspace(dir)
+    }
+
+    fn run(&self, line: &str, variables: &[(&str, &str)]) -> Finished {
+        self.run_with_stdin(line, variables, "")
+    }
+
+    /// `variables` are named without the `ROLLPROOF_` prefix.
+    fn run_with_stdin(&self, line: &str, variables: &[(&str, &str)], stdin: &str) -> Finished {
+        let mut command = common::rollproof();
+        command.args(line.split_whitespace()).current_dir(self.0.path());
+        command.envs(variables.iter().map(|(name, value)| (format!("ROLLPROOF_{name}"), value)));
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        child.stdin.take().unwrap().write_all(stdin.as_bytes()).unwrap();
+        let output = child.wait_with_output().unwrap();
+        let text = |bytes| String::from_utf8(bytes).unwrap();
+        Finished { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+    }
+
+    /// The stdout of a command that must succeed or reach a verdict.
+    fn stdout(&self, line: &str, variables: &[(&str, &str)]) -> String {
+        let finished = self.run(line, variables);
+        assert!(matches!(finished.code, Some(0 | 1 | 3)), "{line} with {variables:?}: {}", finished.stderr);
+        finished.stdout
+    }
+
+    /// The contents of the first file of this name under a subdirectory.
+    fn find(&self, dir: &str, name: &str) -> Option<String> {
+        fn search(path: &Path, name: &str) -> Option<PathBuf> {
+            let mut entries = std::fs::read_dir(path).ok()?.map(|entry| entry.unwrap().path());
+            entries.find_map(|path| if path.ends_with(name) { Some(path) } else { search(&path, name) })
+        }
+        search(&self.0.path().join(dir), name).map(|path| std::fs::read_to_string(path).unwrap())
+    }
+}
+
+/// The lines of a help section, up to the next heading.
+fn section<'h>(help: &'h str, heading: &str) -> Vec<&'h str> {
+    let lines = help.lines().skip_while(|line| *line != heading).skip(1);
+    lines.take_while(|line| line.is_empty() || line.starts_with(' ')).collect()
+}
+
+/// `command` and all commands below it, as listed in the help.
+fn commands(workspace: &Workspace, command: &str) -> Vec<String> {
+    let help = workspace.stdout(&format!("{command} -h"), &[]);
+    let rows = section(&help, "Commands:").into_iter().filter(|line| !line.starts_with("   "));
+    let names = rows.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
+    let below = names.flat_map(|name| commands(workspace, format!("{command} {name}").trim()));
+    std::iter::once(command.to_owned()).chain(below).collect()
+}
+
+/// The arguments of each rollproof invocation in the examples, without pipes and redirections.
+fn examples(help: &str) -> Vec<&str> {
+    let lines = section(help, "Examples:").into_iter().map(str::trim);
+    let mut found = Vec::new();
+    for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        let before = found.len();
+        found.extend(line.split(['|', '>', '(', ')']).filter_map(|part| part.trim().strip_prefix("rollproof ")));
+        assert!(found.len() > before, "neither a comment nor a command; was it wrapped? {line}");
+    }
+    found
+}
+
+/// Variables are read only after the command line has parsed, so an invalid one stops a valid command before it runs.
+fn parses(workspace: &Workspace, line: &str) -> bool {
+    let finished = workspace.run(line, &[("COLOR", "invalid")]);
+    assert_eq!(finished.code, Some(2), "{line}");
+    finished.stderr.contains("check these environment variables: ROLLPROOF_COLOR")
+}
+
+#[test]
+fn every_help_fits_80_columns_and_has_examples_that_parse() {
+    let workspace = Workspace::new();
+    for invalid in ["run", "run x --nope", "prove x --faults 99", "prove x --update-baseline", "list nothing"] {
+        assert!(!parses(&workspace, invalid), "{invalid}");
+    }
+    let commands = commands(&workspace, "");
+    assert!(commands.len() >= 25 && commands.contains(&"lab answers".to_owned()), "{commands:?}");
+    for command in commands {
+        let helps = ["-h", "--help"].map(|flag| workspace.stdout(&format!("{command} {flag}"), &[]));
+        for line in helps.iter().flat_map(|help| help.lines()) {
+            assert!(line.chars().count() <= 80, "{command}: {line}");
+        }
+        let shown = examples(&helps[0]);
+        assert_eq!(shown, examples(&helps[1]), "{command}");
+        assert!(shown.iter().any(|example| example.starts_with(&command)), "{command} has no example");
+        for example in shown {
+            assert!(parses(&workspace, example), "rollproof {example}");
+        }
+    }
+}
+
+#[test]
+fn long_option_lists_are_grouped_under_headings() {
+    let help = Workspace::new().stdout("prove -h", &[]);
+    for (heading, option) in [
+        ("Scenario options:", "--set"),
+        ("Fault injection options:", "--kinds"),
+        ("Verdict options:", "--invariants"),
+        ("Execution options:", "--shard"),
+        ("Output file options:", "--out"),
+        ("Global options:", "--quiet"),
+    ] {
+        assert!(section(&help, heading).concat().contains(option), "{option} under {heading}\n{help}");
+    }
+    assert!(help.contains("[env: ROLLPROOF_SET]"), "{help}");
+}
+
+#[test]
+fn aliases_print_the_same_as_the_released_names() {
+    let workspace = Workspace::new();
+    for (alias, released) in [
+        ("list invariants", "list laws"),
+        ("list Invariants -o json", "list laws -o json"),
+        ("show pdb", "show budget"),
+        ("show PodDisruptionBudget", "show budget"),
+        ("show poddisruptionbudget -o json", "show budget -o json"),
+        ("show HPA", "show hpa-frozen"),
+        ("show preStop", "show no-prestop"),
+        ("show control-plane", "show five-masters"),
+        ("show kOps", "show kops"),
+        ("guide invariants", "guide objective"),
+    ] {
+        assert_eq!(workspace.stdout(alias, &[]), workspace.stdout(released, &[]), "{alias}");
+    }
+    let listed: Value = serde_json::from_str(&workspace.stdout("list invariants -o json", &[])).unwrap();
+    assert!(listed["laws"].is_array(), "{listed}");
+}
+
+#[test]
+fn an_invariant_alias_is_stored_under_its_released_name() {
+    let workspace = Workspace::new();
+    for (dir, option) in [("alias", "--invariants PDB,quorum"), ("released", "--laws budget,etcd-quorum")] {
+        workspace.stdout(&format!("{SHORT_PROOF} {option} --out {dir}"), &[]);
+        workspace.stdout(&format!("{SHORT_PROOF} {option} --out {dir} --shard 1/2"), &[]);
+    }
+    for file in ["certificate.json", "result.json", "part.json"] {
+        assert_eq!(workspace.find("alias", file).unwrap(), workspace.find("released", file).unwrap(), "{file}");
+    }
+    let refused = workspace.run("prove plan.toml --invariants hpa", &[]);
+    assert!(refused.code == Some(2) && refused.stderr.contains("unknown invariant `hpa`"), "{}", refused.stderr);
+}
+
+#[test]
+fn a_variable_acts_like_its_flag_unless_it_is_empty_or_the_flag_is_given() {
+    let workspace = Workspace::new();
+    let resolved =
+        |flags: &str, variables: &[_]| workspace.stdout(&format!("check plan.toml --resolved {flags}"), variables);
+    let unchanged = resolved("", &[]);
+    for (name, value, other) in [
+        ("TO", "1.33.4", "1.33.2"),
+        ("LOAD", "3", "2"),
+        ("STRATEGY", "kops", "kubespray"),
+        ("SET", "app.web.replicas=3", "app.web.replicas=4"),
+    ] {
+        let flag = format!("--{} {value}", name.to_lowercase());
+        let changed = resolved(&flag, &[]);
+        assert_ne!(changed, unchanged, "{flag}");
+        assert_eq!(resolved("", &[(name, value)]), changed, "{name}");
+        assert_eq!(resolved(&flag, &[(name, other)]), changed, "{name}");
+    }
+    assert_eq!(resolved("--to 1.33.4", &[("SET", "cluster.version.to='1.33.2'")]), resolved("--to 1.33.4", &[]));
+    let names = "TO SET STRATEGY LOAD SEED JOBS WRITE OUT NO_OUT OUTPUT COLOR QUIET VERBOSE";
+    let empty: Vec<(&str, &str)> = names.split(' ').map(|name| (name, "")).collect();
+    assert_eq!(workspace.stdout("run plan.toml", &empty), workspace.stdout("run plan.toml", &[]));
+    assert_eq!(
+        workspace.stdout("import web.yaml", &[("TO", "1.30")]),
+        workspace.stdout("import web.yaml --to 1.30", &[])
+    );
+}
+
+#[test]
+fn overrides_from_the_environment_are_applied_before_the_flags() {
+    let workspace = Workspace::new();
+    let set = "name = \"renamed\"; app.web.replicas=3\napp.web.pdb={ max_unavailable = 1 }";
+    let resolved = workspace.stdout("check plan.toml --resolved --set app.web.replicas=4", &[("SET", set)]);
+    for expected in ["name = \"renamed\"", "replicas = 4", "max_unavailable = 1"] {
+        assert!(resolved.contains(expected), "{expected} in:\n{resolved}");
+    }
+    let quoted = workspace.run("check plan.toml", &[("SET", "name='a; b, c'")]);
+    assert!(quoted.stderr.contains("\"a; b, c\"") && !quoted.stderr.contains("--set #2"), "{}", quoted.stderr);
+    for command in ["run", "prove", "advise", "compare", "rare", "check"] {
+        let refused = workspace.run(&format!("{command} plan.toml"), &[("SET", "no_such_key=1")]);
+        assert!(refused.code == Some(2) && refused.stderr.contains("no_such_key"), "{command}: {}", refused.stderr);
+        assert!(refused.stderr.contains("ROLLPROOF_SET"), "{command}: {}", refused.stderr);
+    }
+}
+
+#[test]
+fn a_flag_wins_over_a_conflicting_variable() {
+    let workspace = Workspace::new();
+    let stderr = |line: &str, variables: &[_]| {
+        let finished = workspace.run(line, variables);
+        assert!(matches!(finished.code, Some(0 | 1)), "{line}: {}", finished.stderr);
+        finished.stderr
+    };
+    assert_eq!(stderr("run plan.toml", &[("NO_OUT", "1"), ("QUIET", "true"), ("VERBOSE", "0")]), "");
+    assert!(stderr("-v run plan.toml --no-out", &[("QUIET", "1"), ("WRITE", "junit")]).contains("digest"));
+    assert_eq!(stderr("run plan.toml --no-out -q", &[("VERBOSE", "1")]), "");
+    assert_eq!(workspace.find("output", "result.json"), None);
+    stderr("run plan.toml --out kept", &[("NO_OUT", "1")]);
+    assert!(workspace.find("kept", "result.json").is_some());
+    stderr("run plan.toml", &[("WRITE", "junit,markdown")]);
+    assert!(workspace.find("output", "junit.xml").is_some());
+}
+
+#[test]
+fn an_invalid_variable_is_named_in_the_error() {
+    let workspace = Workspace::new();
+    for (name, value) in [("LOAD", "lots"), ("QUIET", "maybe"), ("WRITE", "pdf"), ("TO", "latest")] {
+        let refused = workspace.run("run plan.toml", &[(name, value)]);
+        assert!(refused.code == Some(2) && refused.stderr.contains(&format!("ROLLPROOF_{name}")), "{}", refused.stderr);
+    }
+}
+
+#[test]
+fn the_reproduce_command_includes_values_from_the_environment() {
+    let workspace = Workspace::new();
+    let variables = [("TO", "1.33.4"), ("SET", "app.web.replicas=3"), ("LOAD", "2"), ("SEED", "7")];
+    let report = workspace.stdout("run plan.toml --no-out", &variables);
+    let (_, command) = report.split_once("reproduce:").unwrap();
+    let command = command.replace(['\\', '\''], "").replacen("rollproof", "", 1);
+    assert_eq!(workspace.stdout(&format!("{command} --no-out"), &[]), report, "{command}");
+}
+
+#[test]
+fn shards_record_the_environment_and_merge_ignores_it() {
+    let workspace = Workspace::new();
+    let recorded = [("SET", "app.web.replicas=3"), ("LOAD", "2")];
+    let other = [("SET", "no_such_key=1"), ("LOAD", "lots"), ("STRATEGY", "kops"), ("SEEDS", "x"), ("WRITE", "junit")];
+    for (dir, line) in
+        [("proof", SHORT_PROOF), ("comparison", "compare plan.toml --vary app.web.pre_stop=0s,5s --seeds 4")]
+    {
+        for shard in ["1/2", "2/2"] {
+            workspace.stdout(&format!("{line} --shard {shard} --out {dir}"), &recorded);
+        }
+        let note: Value = serde_json::from_str(&workspace.find(dir, "part.json").unwrap()).unwrap();
+        let words = note["words"].to_string();
+        assert!(words.contains(r#""--set","app.web.replicas=3","--load","2""#), "{words}");
+        let whole = workspace.stdout(&format!("{line} -o json"), &recorded);
+        assert_eq!(workspace.stdout(&format!("merge {dir} --out merged -o json"), &other), whole);
+    }
+    assert_eq!(workspace.find("merged", "junit.xml"), None);
+}
+
+#[test]
+fn advise_patches_manifests_read_from_stdin() {
+    let workspace = Workspace::new();
+    workspace.stdout("advise web.yaml --seeds 2 --patch from-file", &[]);
+    let piped = workspace.run_with_stdin("advise - --seeds 2 --patch from-stdin", &[], MANIFESTS);
+    assert_eq!(piped.code, Some(0), "{}", piped.stderr);
+    let patch = workspace.find("from-stdin", "web.yaml").unwrap();
+    assert!(patch.contains("preStop"), "{patch}");
+    assert_eq!(Some(patch), workspace.find("from-file", "web.yaml"));
+    let refused = workspace.run_with_stdin("advise - --patch refused", &[], SCENARIO);
+    assert!(refused.code == Some(2) && refused.stderr.contains("the input is a scenario"), "{}", refused.stderr);
+}
