@@ -9,6 +9,7 @@ use rollproof::strategy::{beside, catalog, delivery};
 use rollproof::{fault, guide, scenario};
 use serde_json::json;
 
+use super::aliases::{self, Scope};
 use super::args::{Args, Form, Kind, List, SchemaOf, Show};
 use super::exit::{Exit, Failure};
 use super::scenarios;
@@ -58,7 +59,7 @@ fn shelves(columns: usize) -> Vec<Shelf> {
         name: format.name.to_owned(),
         about: format.about.to_owned(),
         manual: format!("{}: {}\n\nWritten to {} by `--write {}`", format.name, format.about, format.file, format.name)
-            + if format.of_proofs { ", of runs and of proofs.\n" } else { ", of runs.\n" },
+            + if format.of_proofs { ". Supported by `run` and `prove`.\n" } else { ". Supported by `run` only.\n" },
     });
     vec![
         shelf(Kind::Strategies, "strategies", strategies.collect()),
@@ -69,6 +70,11 @@ fn shelves(columns: usize) -> Vec<Shelf> {
         shelf(Kind::Laws, "laws", laws.collect()),
         shelf(Kind::Formats, "formats", formats.collect()),
     ]
+}
+
+/// The entries of all categories.
+pub(super) fn entries(columns: usize) -> Vec<Thing> {
+    shelves(columns).into_iter().flat_map(|shelf| shelf.things).collect()
 }
 
 /// Prints names with what they stand for.
@@ -90,7 +96,9 @@ fn as_text(shelves: &[Shelf], heads: bool, columns: usize) -> String {
     let mut page = String::new();
     for shelf in shelves {
         if heads {
-            page.push_str(&format!("{}\n", shelf.name.to_uppercase()));
+            // `laws` is the released JSON key.
+            let heading = if shelf.kind == Kind::Laws { "invariants" } else { shelf.name };
+            page.push_str(&format!("{}\n", heading.to_uppercase()));
         }
         page.push_str(&lines(&shelf.things, columns));
     }
@@ -122,13 +130,16 @@ fn as_json(shelves: &[Shelf]) -> String {
 /// Prints the manual of one thing.
 pub(crate) fn show(args: &Args, show: &Show, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let columns = columns(args, terminal);
-    let things: Vec<Thing> = shelves(columns).into_iter().flat_map(|shelf| shelf.things).collect();
-    // A scenario in a folder is in no shelf itself.
-    let inside = scenarios::find(&show.name, columns);
-    let Some(thing) = things.iter().find(|thing| thing.name == show.name).or(inside.as_ref()) else {
-        let meant = nearest(&show.name, things.iter().map(|thing| thing.name.as_str()));
-        return Err(unknown("nothing", &show.name, meant.or_else(|| shipped::meant(&show.name)), "rollproof list"));
+    let mut things = entries(columns);
+    // Scenarios in subdirectories are not among the entries.
+    things.extend(scenarios::find(&show.name, columns));
+    let names: Vec<&str> = things.iter().map(|thing| thing.name.as_str()).collect();
+    let name = aliases::resolve(Scope::Entry, &show.name, &names);
+    let Some(thing) = things.iter().find(|thing| Some(thing.name.as_str()) == name) else {
+        let meant = nearest(&show.name, names).or_else(|| shipped::meant(&show.name));
+        return Err(unknown("name", &show.name, meant, "rollproof list"));
     };
+    note_alias(&show.name, &thing.name, terminal);
     let page = match args.output {
         Form::Text => thing.manual.clone(),
         Form::Json => {
@@ -140,20 +151,32 @@ pub(crate) fn show(args: &Args, show: &Show, terminal: &mut Terminal) -> Result<
     Ok(Exit::Holds)
 }
 
+/// Tells the user which real name an alias was resolved to.
+fn note_alias(term: &str, name: &str, terminal: &Terminal) {
+    if term != name {
+        terminal.note(&format!("note: showing `{}`, the closest match for `{}`", escaped(name), escaped(term)));
+    }
+}
+
 /// Prints a page of the guide, or the list of them.
 pub(crate) fn guide(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let names: Vec<&str> = guide::PAGES.iter().map(|page| page.name).collect();
     let text = match page {
         None => {
             let line = |page: &guide::Page| format!("  {:<12} {}\n", page.name, page.about);
-            guide::PAGES.iter().map(line).collect::<String>() + "\nRead one by `rollproof guide PAGE`.\n"
+            guide::PAGES.iter().map(line).collect::<String>() + "\nRead a page with `rollproof guide PAGE`.\n"
         }
-        Some(name) => match guide::find(name) {
-            Some(page) => page.text.to_owned(),
+        Some(name) => match aliases::resolve(Scope::Page, name, &names).and_then(guide::find) {
+            Some(page) => {
+                note_alias(name, page.name, terminal);
+                page.text.to_owned()
+            }
             None => {
-                let meant = nearest(name, guide::PAGES.iter().map(|page| page.name));
-                let help = meant
-                    .map_or("`rollproof guide` lists the pages".to_owned(), |one| format!("did you mean `{one}`?"));
-                return Err(Failure::unknown("page", name, &help));
+                let meant = nearest(name, names);
+                let help = meant.map_or("run `rollproof guide` to list the pages".to_owned(), |one| {
+                    format!("did you mean `{one}`?")
+                });
+                return Err(Failure::unknown("guide page", name, &help));
             }
         },
     };
@@ -175,7 +198,7 @@ pub(crate) fn schema(of: SchemaOf, terminal: &mut Terminal) -> Result<Exit, Fail
 pub(crate) fn known_strategy(name: &str) -> Result<(), Failure> {
     match catalog::find(name) {
         Ok(_) => Ok(()),
-        Err(error) => Err(unknown("no strategy", &error.name, error.nearest, "rollproof list strategies")),
+        Err(error) => Err(unknown("strategy", &error.name, error.nearest, "rollproof list strategies")),
     }
 }
 
@@ -183,7 +206,7 @@ pub(crate) fn known_strategy(name: &str) -> Result<(), Failure> {
 pub(super) fn unknown(what: &str, name: &str, meant: Option<&str>, where_to_look: &str) -> Failure {
     let help = match meant {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None => format!("`{where_to_look}` shows what there is"),
+        None => format!("run `{where_to_look}` to see the valid names"),
     };
-    Failure::Input(format!("error: {what} is called `{}`\n  help: {help}", escaped(name)))
+    Failure::Input(format!("error: unknown {what} `{}`\n  help: {help}", escaped(name)))
 }
