@@ -57,3 +57,50 @@ fn a_baseline_of_an_older_model_is_compared_and_says_so() {
     let (_, said) = ran(home.path(), &asked);
     assert!(!said.contains("version 1"), "{said}");
 }
+
+#[test]
+fn a_refuted_certificate_verifies_although_its_violation_is_worded_differently_now() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let file = released("stuck-pdb.json");
+    assert!(std::fs::read_to_string(&file).expect("the fixture exists").contains("budget web allows no eviction"));
+    let (code, output) = ran(home.path(), &["verify", &file.to_string_lossy()]);
+    assert!(code == Some(0) && output.contains("stuck-pdb is refuted"), "{output}");
+}
+
+#[test]
+fn verification_ignores_the_message_of_a_violation_and_nothing_else() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    ran(home.path(), &["prove", "stuck-pdb", "--faults", "0", "--bound", "0.1", "--out", "out"]);
+    let proof = home.path().join("out/stuck-pdb").read_dir().expect("the proof was written").flatten().next();
+    let text = std::fs::read_to_string(proof.expect("one folder").path().join("certificate.json"));
+    let certificate: serde_json::Value = serde_json::from_str(&text.expect("a certificate")).expect("valid JSON");
+    for (key, value, exit) in [
+        ("message", serde_json::json!("any other wording"), 0),
+        ("law", serde_json::json!("no-loss"), 1),
+        ("at_ns", serde_json::json!(1), 1),
+        ("seed", serde_json::json!(2), 1),
+        ("digest", serde_json::json!("0"), 1),
+    ] {
+        let mut changed = certificate.clone();
+        changed["batches"][0][1]["first"][key] = value;
+        std::fs::write(home.path().join("changed.json"), changed.to_string()).expect("the file is written");
+        let (code, output) = ran(home.path(), &["verify", "changed.json"]);
+        assert_eq!(code, Some(exit), "{key}: {output}");
+    }
+}
+
+#[test]
+fn shards_of_the_last_release_merge() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let (code, output) = ran(home.path(), &["merge", &released("shards").to_string_lossy()]);
+    assert!(code == Some(1) && output.contains("REFUTED"), "{output}");
+    assert!(output.contains("PodDisruptionBudget web") && !output.contains("allows no eviction"), "{output}");
+}
+
+#[test]
+fn a_lab_that_was_started_with_the_last_release_still_checks() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    std::fs::copy(released("lab-budget/plan.toml"), home.path().join("plan.toml")).expect("the file is copied");
+    let (code, output) = ran(home.path(), &["lab", "check", "."]);
+    assert_eq!(code, Some(0), "{output}");
+}
