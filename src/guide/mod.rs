@@ -1,67 +1,93 @@
-//! The guide, page by page; `rollproof guide PAGE` prints one, and every command in it is run by a test.
+//! The user manual, embedded from `docs/`. `rollproof guide PAGE` prints one page.
+//!
+//! Links between pages are relative file paths, so they work in `docs/` but not in the API reference.
 
-/// A page of the guide.
+/// A page of the manual.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Page {
-    /// Its name on the command line.
+    /// The page's name on the command line.
     pub name: &'static str,
-    /// What it is about, in a few words.
+    /// A summary of a few words.
     pub about: &'static str,
-    /// The page, Markdown of at most 80 columns outside of code.
+    /// The page as Markdown, at most 80 columns wide outside code blocks.
     pub text: &'static str,
 }
 
-/// All pages, in the order in which they are best read.
-pub static PAGES: &[Page] = &[
-    Page { name: "first", about: "a first scenario, step by step", text: include_str!("first.md") },
-    Page { name: "import", about: "your own cluster, from the files you have", text: include_str!("import.md") },
-    Page { name: "model", about: "what is simulated, and what is not", text: include_str!("model.md") },
-    Page { name: "verdicts", about: "how to read a verdict", text: include_str!("verdicts.md") },
-    Page { name: "questions", about: "what to ask, one command each", text: include_str!("questions.md") },
-    Page { name: "statistics", about: "statistics for practitioners", text: include_str!("statistics.md") },
-    Page { name: "objective", about: "what a plan is held to", text: include_str!("objective.md") },
-    Page { name: "faults", about: "faults: kinds, targets, moments", text: include_str!("faults.md") },
-    Page { name: "strategies", about: "upgrade tools, plans of your own", text: include_str!("strategies.md") },
-    Page { name: "editor", about: "keys completed and checked while you type", text: include_str!("editor.md") },
-    Page { name: "ci", about: "a gate in CI, with a baseline", text: include_str!("ci.md") },
-    Page { name: "scale", about: "large clusters, and more than one machine", text: include_str!("scale.md") },
-    Page { name: "labs", about: "exercises for students and teachers", text: include_str!("labs.md") },
-    Page { name: "syllabus", about: "three lessons with the labs, to be printed", text: include_str!("syllabus.md") },
-    Page { name: "fidelity", about: "how faithful the model is", text: include_str!("fidelity.md") },
-];
+/// Defines [`PAGES`], `FILES` and one module per page. The modules make the pages' Rust examples doctests.
+macro_rules! pages {
+    ($($(#[$attribute:meta])* $name:ident, $file:literal, $about:literal;)*) => {
+        /// All pages, in reading order.
+        pub static PAGES: &[Page] = &[$(
+            Page { name: stringify!($name), about: $about, text: include_str!(concat!("../../docs/", $file, ".md")) }
+        ),*];
 
-#[doc = include_str!("first.md")]
-pub mod first {}
-#[doc = include_str!("import.md")]
-pub mod import {}
-#[doc = include_str!("model.md")]
-pub mod model {}
-#[doc = include_str!("verdicts.md")]
-pub mod verdicts {}
-#[doc = include_str!("questions.md")]
-pub mod questions {}
-#[doc = include_str!("statistics.md")]
-pub mod statistics {}
-#[doc = include_str!("objective.md")]
-pub mod objective {}
-#[doc = include_str!("faults.md")]
-pub mod faults {}
-#[doc = include_str!("strategies.md")]
-pub mod strategies {}
-#[doc = include_str!("editor.md")]
-pub mod editor {}
-#[doc = include_str!("ci.md")]
-pub mod ci {}
-#[doc = include_str!("scale.md")]
-pub mod scale {}
-#[doc = include_str!("labs.md")]
-pub mod labs {}
-#[doc = include_str!("syllabus.md")]
-pub mod syllabus {}
-#[doc = include_str!("fidelity.md")]
-pub mod fidelity {}
+        /// The file stem in `docs/` of each entry of [`PAGES`].
+        static FILES: &[&str] = &[$($file),*];
 
-/// The page of this name.
+        $(
+            $(#[$attribute])*
+            #[doc = include_str!(concat!("../../docs/", $file, ".md"))]
+            pub mod $name {}
+        )*
+    };
+}
+
+pages! {
+    first, "getting-started", "install rollproof and simulate a first upgrade";
+    import, "your-cluster", "check your manifests or a live cluster";
+    verdicts, "verdicts", "how to read a report";
+    questions, "common-tasks", "common tasks, one command each";
+    scenarios, "scenarios", "the scenario file format";
+    strategies, "strategies", "upgrade tools and custom procedures";
+    objective, "objectives", "limits and invariants that define success";
+    faults, "faults", "fault kinds, targets and timing";
+    editor, "editor-setup", "completion and validation in your editor";
+    proofs, "proofs", "search many seeds and faults for a violation";
+    compare, "comparing-strategies", "rank strategies or settings on the same seeds";
+    statistics, "statistics", "confidence bounds and rare events";
+    scale, "large-clusters", "shortcuts for large clusters, and sharding";
+    ci, "ci", "fail a CI job on a regression";
+    #[cfg(any(not(doctest), feature = "proptest"))]
+    library, "library", "the Rust API and property tests";
+    labs, "labs", "exercises for students and teachers";
+    syllabus, "syllabus", "three lessons that use the labs";
+    model, "model", "what is simulated, and what is not";
+    fidelity, "validation", "how the model compares with measurements";
+    performance, "performance", "run times and memory use";
+    stability, "compatibility", "what stays compatible between releases";
+    commands, "commands", "commands, exit codes and environment variables";
+    glossary, "glossary", "terms, and their names in keys and JSON";
+    architecture, "architecture", "the structure of the code, for contributors";
+}
+
+/// Finds a page by its name (`first`) or by its file (`getting-started`, `getting-started.md` or
+/// `docs/getting-started.md`).
 pub fn find(name: &str) -> Option<&'static Page> {
-    PAGES.iter().find(|page| page.name == name)
+    let file = name.strip_prefix("docs/").unwrap_or(name);
+    let stem = file.strip_suffix(".md").unwrap_or(file);
+    PAGES.iter().zip(FILES).find(|(page, file)| page.name == name || **file == stem).map(|(page, _)| page)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn released_page_names_still_work() {
+        let released = "first import model verdicts questions statistics objective faults strategies editor ci scale \
+                        labs syllabus fidelity";
+        for name in released.split(' ') {
+            assert_eq!(find(name).map(|page| page.name), Some(name));
+        }
+    }
+
+    #[test]
+    fn a_page_is_found_by_its_name_and_by_its_file() {
+        for (page, file) in PAGES.iter().zip(FILES) {
+            for name in [page.name, file, &format!("{file}.md"), &format!("docs/{file}.md")] {
+                assert_eq!(find(name).map(|found| found.name), Some(page.name), "{name}");
+            }
+        }
+        assert_eq!(find("missing.md"), None);
+    }
 }

@@ -1,209 +1,290 @@
-//! The guide is true: each of its commands is run in a folder of its own, and ends as it says; what it shows is printed.
+//! Tests the README and the manual: runs their commands, compares the output that they quote, and checks their links.
+//!
+//! CONTRIBUTING.md describes how each kind of code block is treated.
 
-use std::path::Path;
+mod reference;
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rollproof::guide::{PAGES, Page, find};
+use rollproof::guide::{PAGES, find};
 
-/// A block of code of a page.
+const README: &str = include_str!("../../README.md");
+
+/// Stands for the reader's `plans/upgrade.toml`. It has no workers, so a proof is fast.
+const READERS_PLAN: &str =
+    "schema = 1\ncluster.version = { from = '1.14.10', to = '1.15.7' }\nstrategy.name = 'kops-1.15'\n";
+
+/// A fenced code block.
 struct Block<'a> {
-    kind: &'a str,
+    language: &'a str,
     lines: Vec<&'a str>,
 }
 
-fn blocks(page: &Page) -> Vec<Block<'static>> {
-    let mut blocks: Vec<Block<'static>> = Vec::new();
-    let mut inside = false;
-    for line in page.text.lines() {
-        match (line.strip_prefix("```"), inside) {
-            (Some(kind), false) => blocks.push(Block { kind, lines: Vec::new() }),
-            (None, true) => blocks.last_mut().expect("one has begun").lines.push(line),
-            (Some(_), true) | (None, false) => {}
+/// Splits Markdown into its code blocks and the lines outside them.
+fn split(text: &str) -> (Vec<Block<'_>>, Vec<&str>) {
+    let (mut blocks, mut prose) = (Vec::new(), Vec::new());
+    let mut lines = text.lines();
+    while let Some(line) = lines.next() {
+        match line.strip_prefix("```") {
+            Some(language) => {
+                blocks.push(Block { language, lines: lines.by_ref().take_while(|line| *line != "```").collect() });
+            }
+            None => prose.push(line),
         }
-        inside ^= line.starts_with("```");
     }
-    blocks
+    (blocks, prose)
 }
 
-/// The exit code that a line of a shell's block asks for, and its words.
-fn command(line: &str) -> (i32, Vec<&str>) {
-    let (words, exit) =
-        line.split_once("   # exit ").map_or((line, 0), |(words, exit)| (words, exit.parse().expect("a code")));
-    // A word in quotes has no space in it.
-    let words: Vec<&str> = words.split_whitespace().map(|word| word.trim_matches('\'')).collect();
-    assert_eq!(words.first(), Some(&"rollproof"), "{line}");
-    (exit, words[1..].to_vec())
+/// The name and text of the README and of each page of the manual.
+fn documents() -> impl Iterator<Item = (&'static str, &'static str)> {
+    std::iter::once(("README", README)).chain(PAGES.iter().map(|page| (page.name, page.text)))
 }
 
-/// A folder with the measurements in it; the scenarios are in the program.
-fn home() -> tempfile::TempDir {
-    let home = tempfile::tempdir().expect("there is room");
-    let from = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
-    std::os::unix::fs::symlink(from, home.path().join("tests")).expect("a link can be made");
-    home
+fn page(name: &str) -> &'static str {
+    find(name).expect("the page exists").text
 }
 
-/// Writes a block that begins with the name of its file.
-fn write(folder: &Path, block: &Block<'_>) {
-    let name = block.lines.first().and_then(|line| line.strip_prefix("# "));
-    if let Some(name) = name.filter(|name| name.ends_with(".yaml") || name.ends_with(".toml")) {
-        std::fs::write(folder.join(name), block.lines.join("\n") + "\n").expect("there is room");
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+/// A temporary directory outside the checkout, with the files that the manual expects its reader to have.
+struct Workspace(tempfile::TempDir);
+
+impl Workspace {
+    fn new() -> Workspace {
+        let workspace = Workspace(tempfile::tempdir().expect("a temporary directory"));
+        let (blocks, _) = split(page("import"));
+        let manifest = blocks.iter().find(|block| block.language == "yaml").expect("the page has a manifest");
+        let manifest = manifest.lines.join("\n") + "\n";
+        workspace.write("manifests/web.yaml", &manifest);
+        workspace.write("plans/upgrade.toml", READERS_PLAN);
+        // The stub comes first on PATH, so no example can reach a real cluster.
+        let kubectl = workspace.write("bin/kubectl", "#!/bin/sh\ncat manifests/web.yaml\n");
+        fs::set_permissions(kubectl, fs::Permissions::from_mode(0o755)).expect("the stub is executable");
+        symlink(env!("CARGO_BIN_EXE_rollproof"), workspace.0.path().join("bin/rollproof")).expect("a symbolic link");
+        workspace
     }
-}
 
-#[test]
-fn every_command_ends_as_its_page_says_and_prints_what_it_shows() {
-    for page in PAGES {
-        let home = home();
-        let mut printed = String::new();
-        for block in blocks(page) {
-            match block.kind {
-                "sh" => {
-                    printed.clear();
-                    for line in block.lines {
-                        let (exit, words) = command(line);
-                        let mut run = Command::new(env!("CARGO_BIN_EXE_rollproof"));
-                        let ran = run
-                            .args(&words)
-                            .current_dir(home.path())
-                            .env_remove("ROLLPROOF_OUT")
-                            .output()
-                            .expect("it runs");
-                        printed.push_str(&String::from_utf8_lossy(&ran.stdout));
-                        let said = String::from_utf8_lossy(&ran.stderr);
-                        assert_eq!(ran.status.code(), Some(exit), "{}: {line}\n{printed}{said}", page.name);
-                    }
-                }
-                // A file that the page's commands read, by the name in its first line.
-                "yaml" | "toml" => write(home.path(), &block),
-                // What follows a shell's block is what it prints; a text on its own is for another program.
-                "text" if !block.lines.iter().any(|line| line.starts_with("sh '")) => {
-                    for line in block.lines {
-                        assert!(printed.contains(line), "{}: `{line}` is not in\n{printed}", page.name);
-                    }
-                }
-                _ => {}
+    fn write(&self, name: &str, text: &str) -> PathBuf {
+        let path = self.0.path().join(name);
+        fs::create_dir_all(path.parent().expect("a parent directory")).expect("the directory is created");
+        fs::write(&path, text).expect("the file is written");
+        path
+    }
+
+    /// Runs a shell command. Returns its stdout, or an error if it does not exit with `expected`.
+    fn run(&self, line: &str, expected: i32) -> Result<String, String> {
+        let path = format!("{}:{}", self.0.path().join("bin").display(), std::env::var("PATH").unwrap_or_default());
+        let output = Command::new("bash")
+            .args(["-o", "pipefail", "-c", line])
+            .current_dir(self.0.path())
+            .env_clear()
+            .env("PATH", path)
+            // Slurm and Kubernetes set these for the sharding recipes.
+            .envs([("SLURM_ARRAY_TASK_ID", "1"), ("JOB_COMPLETION_INDEX", "1")])
+            .output()
+            .expect("bash runs");
+        let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        if output.status.code() != Some(expected) {
+            return Err(format!("`{line}`: expected exit code {expected}, got {}\n{stdout}{stderr}", output.status));
+        }
+        Ok(stdout.into_owned())
+    }
+
+    /// Runs the lines of a shell block and returns their combined stdout.
+    fn run_block(&self, block: &Block<'_>) -> Result<String, String> {
+        let mut stdout = String::new();
+        for line in &block.lines {
+            let line = line.replace("cargo run --release --", "rollproof");
+            // Other cargo commands build, install or benchmark the project.
+            if !line.starts_with("cargo ") {
+                let exit = line.split_once("# exit ").map_or(0, |(_, code)| code.parse().expect("an exit code"));
+                stdout += &self.run(&line, exit)?;
             }
         }
+        Ok(stdout)
+    }
+
+    /// Runs the `rollproof prove` command of a CI or cluster recipe, and checks that it writes the requested reports.
+    fn run_recipe(&self, arguments: &str) -> Result<(), String> {
+        let command = format!("rollproof prove {arguments}");
+        if arguments.contains("--baseline") && !self.0.path().join("plans/baseline.json").exists() {
+            self.run(&format!("{command} --update-baseline"), 0)?;
+        }
+        self.run(&format!("rm -rf proofs && {command}"), 0)?;
+        for (format, file) in [("junit", "junit.xml"), ("markdown", "summary.md"), ("sarif", "result.sarif")] {
+            if arguments.contains(format) {
+                self.run(&format!("ls proofs/*/*/{file}"), 0)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The arguments of each `rollproof prove` in a block, up to the end of the line or the closing quote.
+fn recipes<'a>(block: &Block<'a>) -> Vec<&'a str> {
+    block.lines.iter().filter_map(|line| line.split_once("rollproof prove ")?.1.split('\'').next()).collect()
+}
+
+/// Runs the code blocks of a document in order, and stops at the first that fails.
+fn run_examples(text: &str) -> Result<(), String> {
+    let workspace = Workspace::new();
+    let mut stdout = String::new();
+    for block in split(text).0 {
+        match block.language {
+            "sh" | "bash" | "console" => stdout = workspace.run_block(&block)?,
+            "text" => {
+                if let Some(line) = block.lines.iter().find(|line| line.trim() != "..." && !stdout.contains(**line)) {
+                    return Err(format!("`{line}` is not in the output:\n{stdout}"));
+                }
+            }
+            "toml" | "yaml" | "groovy" => {
+                let name = block.lines.first().and_then(|line| line.strip_prefix("# "));
+                if let Some(name) = name.filter(|name| name.ends_with(".yaml") || name.ends_with(".toml")) {
+                    workspace.write(name, &(block.lines.join("\n") + "\n"));
+                }
+                recipes(&block).into_iter().try_for_each(|arguments| workspace.run_recipe(arguments))?;
+            }
+            // Rust examples are doctests. The others contain no rollproof command.
+            "rust" | "rust,test_harness" | "json" | "dockerfile" => {}
+            other => return Err(format!("this test does not know how to check a `{other}` block")),
+        }
+    }
+    Ok(())
+}
+
+fn assert_no_failures(failures: &[String]) {
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
+fn examples_exit_and_print_as_documented() {
+    let failures: Vec<String> =
+        documents().filter_map(|(name, text)| run_examples(text).err().map(|why| format!("{name}: {why}"))).collect();
+    assert_no_failures(&failures);
+}
+
+#[test]
+fn a_wrong_example_is_reported() {
+    for (text, error) in [
+        ("```console\nrollproof run missing.toml\n```", "expected exit code 0"),
+        ("```bash\nrollproof guide   # exit 1\n```", "expected exit code 1"),
+        ("```sh\nrollproof guide\n```\n```text\nno such line\n```", "is not in the output"),
+        ("```yaml\n- run: rollproof prove missing.toml\n```", "expected exit code 0"),
+        ("```shell\nrollproof guide\n```", "`shell` block"),
+    ] {
+        assert!(run_examples(text).is_err_and(|why| why.contains(error)), "{text}");
+    }
+}
+
+/// Commands inside sentences often omit their arguments, so most are only parsed, by appending `--help`.
+#[test]
+fn commands_in_sentences_are_valid() {
+    let workspace = Workspace::new();
+    let mut failures = Vec::new();
+    for (name, text) in documents() {
+        let prose = split(text).1.join(" ");
+        for code in prose.split('`').skip(1).step_by(2) {
+            let Some(arguments) = code.strip_prefix("rollproof ") else { continue };
+            let is_lookup = matches!(arguments.split(' ').next(), Some("list" | "show" | "guide" | "schema" | "help"));
+            let command = if is_lookup { code.replace(" COMMAND", " run") } else { format!("{code} --help") };
+            failures.extend(workspace.run(&command, 0).err().map(|why| format!("{name}: {why}")));
+        }
+    }
+    assert_no_failures(&failures);
+}
+
+/// The Markdown files in `docs/`.
+fn manual_files() -> Vec<PathBuf> {
+    let entries = fs::read_dir(root().join("docs")).expect("docs is readable");
+    let paths = entries.map(|entry| entry.expect("the entry is readable").path());
+    paths.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
+}
+
+/// The fragment that links to a heading, as GitHub and GitLab derive it.
+fn anchor(heading: &str) -> String {
+    let kept = heading.trim().chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
+    kept.collect::<String>().to_lowercase().replace(' ', "-")
+}
+
+fn link_resolves(from: &Path, link: &str) -> bool {
+    let (file, fragment) = link.split_once('#').unwrap_or((link, ""));
+    let target = if file.is_empty() { from.to_owned() } else { from.with_file_name(file) };
+    if fragment.is_empty() {
+        return target.exists();
+    }
+    let text = fs::read_to_string(target).unwrap_or_default();
+    split(&text).1.iter().any(|line| line.starts_with('#') && anchor(line.trim_start_matches('#')) == fragment)
+}
+
+#[test]
+fn relative_links_resolve() {
+    let others =
+        ["README.md", "CONTRIBUTING.md", "output/README.md", "tests/measured/README.md", "tests/released/README.md"];
+    let mut failures = Vec::new();
+    for file in manual_files().into_iter().chain(others.map(|name| root().join(name))) {
+        let text = fs::read_to_string(&file).expect("the page is readable");
+        let prose = split(&text).1.join(" ");
+        let links = prose.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+        let broken = links.filter(|link| !link.contains("://") && !link_resolves(&file, link));
+        failures.extend(broken.map(|link| format!("{}: broken link {link}", file.display())));
+    }
+    assert_no_failures(&failures);
+}
+
+#[test]
+fn every_page_is_linked_from_the_readme_and_served_by_the_guide() {
+    for file in manual_files() {
+        let name = format!("docs/{}", file.file_name().expect("a file name").to_string_lossy());
+        assert!(README.contains(&format!("]({name})")), "the README does not link to {name}");
+        // The reference's tables are too wide for a terminal, where `show` and `check --resolved` replace it.
+        assert!(name == reference::FILE || find(&name).is_some(), "src/guide/mod.rs does not list {name}");
     }
 }
 
 #[test]
-fn the_syllabus_has_each_lab_with_its_place_and_time() {
-    let text = find("syllabus").expect("the page is there").text;
-    for (place, lab) in rollproof::lab::CATALOG.iter().enumerate() {
-        let row = format!("| {} | {} | {} | {} |", place + 1, lab.title, lab.chapter, lab.minutes);
+fn the_syllabus_lists_each_lab_with_its_chapter_and_duration() {
+    let text = page("syllabus");
+    for (index, lab) in rollproof::lab::CATALOG.iter().enumerate() {
+        let row = format!("| {} | {} | {} | {} |", index + 1, lab.title, lab.chapter, lab.minutes);
         assert!(text.contains(&row), "{row}");
     }
     let lessons: Vec<u32> =
         text.lines().filter_map(|line| line.strip_suffix(" minutes)")?.rsplit('(').next()?.parse().ok()).collect();
-    let all: u32 = rollproof::lab::CATALOG.iter().map(|lab| lab.minutes).sum();
-    assert_eq!((lessons.len(), lessons.iter().sum::<u32>()), (3, all));
+    let total: u32 = rollproof::lab::CATALOG.iter().map(|lab| lab.minutes).sum();
+    assert_eq!((lessons.len(), lessons.iter().sum::<u32>()), (3, total));
 }
 
-/// The first two commands of README that show what they print, with the words of a shell that stand in quotes.
 #[test]
-fn readme_shows_what_its_commands_print() {
-    let text = include_str!("../../README.md");
-    let page = Page { name: "README", about: "", text };
-    let home = home();
-    let mut shown = 0;
-    let mut printed = String::new();
-    for block in blocks(&page) {
-        let command = block.lines.iter().find_map(|line| line.strip_prefix("cargo run --release -- "));
-        match (block.kind, command) {
-            ("sh", Some(words)) => {
-                let words = words.split(' ').map(|word| word.trim_matches('\'')).filter(|word| !word.is_empty());
-                let mut run = Command::new(env!("CARGO_BIN_EXE_rollproof"));
-                let ran =
-                    run.args(words).current_dir(home.path()).env_remove("ROLLPROOF_OUT").output().expect("it runs");
-                printed = String::from_utf8_lossy(&ran.stdout).into_owned();
-            }
-            ("text", _) if !printed.is_empty() => {
-                for line in block.lines.iter().filter(|line| line.trim() != "...") {
-                    assert!(printed.contains(line), "README: `{line}` is not in\n{printed}");
-                }
-                (shown, printed) = (shown + 1, String::new());
-            }
-            _ => {}
-        }
-    }
-    assert_eq!(shown, 2);
-}
-
-/// Whoever opens README in a terminal sees without scrolling what it is, how to try it, and why to trust it.
-#[test]
-fn readmes_first_screen_says_what_it_is_and_how_to_try_it() {
-    let screen: Vec<&str> = include_str!("../../README.md").lines().take(24).collect();
+fn the_readmes_first_screen_has_the_run_and_test_commands() {
+    let screen: Vec<&str> = README.lines().take(24).collect();
     assert!(screen.iter().all(|line| line.chars().count() <= 80), "{screen:?}");
-    for word in ["For everybody who", "cargo run --release -- run", "cargo test", "minutes", "real clusters"] {
-        assert!(screen.iter().any(|line| line.contains(word)), "{word}");
-    }
-}
-
-/// A plan that is proved in a moment, in place of a team's.
-const TEAMS: &str = "schema = 1\ncluster.version = { from = '1.14.10', to = '1.15.7' }\nstrategy.name = 'kops-1.15'\n";
-
-/// The commands of recipes for other programs: what stands between `rollproof` and the end of the line or a quote.
-fn recipes() -> Vec<&'static str> {
-    let pages = PAGES.iter().filter(|page| page.name == "ci");
-    let others = pages.flat_map(blocks).filter(|block| block.kind == "yaml" || block.kind == "text");
-    let lines = others.flat_map(|block| block.lines);
-    lines.filter_map(|line| line.split_once("rollproof prove ").and_then(|(_, rest)| rest.split('\'').next())).collect()
-}
-
-#[test]
-fn the_commands_of_the_recipes_for_ci_pass_and_write_the_files_that_they_collect() {
-    assert_eq!(recipes().len(), 4, "manifests, GitHub, GitLab, Jenkins");
-    for recipe in recipes() {
-        let home = home();
-        let folder = home.path();
-        std::fs::create_dir(folder.join("plans")).expect("there is room");
-        std::fs::write(folder.join("plans/upgrade.toml"), TEAMS).expect("there is room");
-        std::fs::create_dir(folder.join("manifests")).expect("there is room");
-        let cluster = find("import").map(blocks).expect("the page is there");
-        cluster.iter().filter(|block| block.kind == "yaml").for_each(|block| write(&folder.join("manifests"), block));
-        let run = |more: &[&str]| {
-            let words = std::iter::once("prove").chain(recipe.split_whitespace()).chain(more.iter().copied());
-            let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(words).current_dir(folder).output();
-            ran.expect("it runs")
-        };
-        // The baseline that the repository has: accepted before, whatever it said.
-        run(&["--update-baseline"]);
-        let ran = run(&[]);
-        assert_eq!(ran.status.code(), Some(0), "{recipe}: {}", String::from_utf8_lossy(&ran.stdout));
-        let written = |name: &str| {
-            let two = |folder: &Path| std::fs::read_dir(folder).expect("a folder").flatten().map(|entry| entry.path());
-            two(&folder.join("proofs"))
-                .filter(|path| path.is_dir())
-                .flat_map(|path| two(&path))
-                .any(|path| path.join(name).is_file())
-        };
-        assert!(written("junit.xml"), "{recipe}");
-        assert!(!recipe.contains("markdown") || written("summary.md"), "{recipe}");
-    }
+    let screen = screen.join("\n");
+    let commands: Vec<&str> = split(&screen).0.into_iter().flat_map(|block| block.lines).collect();
+    assert_eq!(commands.first(), Some(&"cargo run --release -- run scenarios/book-ch18.toml --seed 1"));
+    assert!(commands.contains(&"cargo test --all-features"), "{commands:?}");
 }
 
 #[test]
 fn pages_fit_a_terminal() {
     for page in PAGES {
-        let mut code = false;
-        for line in page.text.lines() {
-            code ^= line.starts_with("```");
-            assert!(code || line.chars().count() <= 80, "{}: {line}", page.name);
+        for line in split(page.text).1 {
+            assert!(line.chars().count() <= 80, "{}: {line}", page.name);
         }
     }
 }
 
 #[test]
-fn the_command_prints_its_pages_and_suggests_one() {
-    let run = |words: &[&str]| {
-        let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(words).output().expect("it runs");
-        (ran.status.code(), String::from_utf8_lossy(&ran.stdout).into_owned() + &String::from_utf8_lossy(&ran.stderr))
-    };
-    let (code, text) = run(&["guide"]);
-    assert!(code == Some(0) && PAGES.iter().all(|page| text.contains(page.about)), "{text}");
-    assert_eq!(run(&["guide", "model"]), (Some(0), find("model").expect("it is there").text.to_owned()));
-    let (code, text) = run(&["guide", "verdict"]);
-    assert!(code == Some(2) && text.contains("did you mean `verdicts`?"), "{text}");
+fn the_guide_command_lists_prints_and_suggests_pages() {
+    let workspace = Workspace::new();
+    let list = workspace.run("rollproof guide", 0).expect("it lists the pages");
+    assert!(PAGES.iter().all(|page| list.contains(page.about)), "{list}");
+    assert_eq!(workspace.run("rollproof guide model", 0).as_deref(), Ok(page("model")));
+    assert_eq!(workspace.run("rollproof guide validation.md", 0).as_deref(), Ok(page("fidelity")));
+    let error = workspace.run("rollproof guide verdict 2>&1", 2).expect("an unknown page is a usage error");
+    assert!(error.contains("`verdicts`"), "{error}");
 }

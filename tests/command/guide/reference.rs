@@ -1,0 +1,282 @@
+//! Generates the scenario reference from the JSON Schema. `BLESS=1` rewrites the committed page.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use serde_json::Value;
+
+pub(super) const FILE: &str = "docs/scenario-reference.md";
+
+const INTRODUCTION: &str = "\
+# Scenario reference
+
+This page is generated from `rollproof schema`; see [CONTRIBUTING.md](../CONTRIBUTING.md#generated-files).
+[Writing scenarios](scenarios.md) explains the file format and the [value types](scenarios.md#values).
+In headings, `[]` marks an array of tables, such as `[[node_pool]]`, and `NAME` is a name that you choose.
+
+Some defaults depend on a preset, the Kubernetes version or the strategy. `rollproof check --resolved SCENARIO` prints
+the values that apply to your scenario, with their sources. `rollproof show NAME` also gives the allowed ranges for a
+strategy, fault, actor or rollout tool.
+";
+
+/// A setting's description in the schema has the form "MEANING ALLOWED_VALUES.[UNIT.]SOURCE". These start the last two.
+const UNIT: &str = " Unit: ";
+const SOURCE: &str = " Default from: ";
+
+/// Descriptions, by key, for the structural keys that have none in the schema.
+const FALLBACKS: &[(&str, &str)] = &[
+    ("actor", "Controllers that act during the upgrade, such as an autoscaler."),
+    ("app", "Workload, identified by its name."),
+    ("apps", "Names of the workloads whose pods are selected."),
+    ("at", "Time since the start of the run."),
+    ("budget", "PodDisruptionBudgets that can select several workloads."),
+    ("cluster", "Versions, control plane, etcd, cloud and timings."),
+    ("fault", "Faults to inject into every run."),
+    ("from", "Version before the upgrade."),
+    ("lasting", "Time until the fault is repaired."),
+    ("laws", "Invariants to check. The default is all of them."),
+    ("max_unavailable", "The PodDisruptionBudget's maxUnavailable. Set either this or `min_available`."),
+    ("min_available", "The PodDisruptionBudget's minAvailable. Set either this or `max_unavailable`."),
+    ("name", "Name used in reports and in references from other tables."),
+    ("node_pool", "Pools of worker nodes."),
+    ("offset", "Delay added to `at`."),
+    ("preset", "Preset that supplies the defaults of the other keys."),
+    ("probe", "Synthetic probes of etcd or the API."),
+    ("rollout", "How a new version of a workload is rolled out."),
+    ("rps", "Requests per second from that time on."),
+    ("steps", "Changes of the request rate during the run, in order of time."),
+    ("strategy", "The upgrade tool and its settings."),
+    ("to", "Version after the upgrade."),
+    ("traffic", "Groups of clients that send requests to the workload."),
+    ("uses_apis", "API versions that the workload needs. It can start no pods once one is removed."),
+    ("version", "Versions before and after the upgrade."),
+    ("webhook", "Admission webhooks."),
+];
+
+/// The schema gives this table the defaults of `[objective]`, which do not apply to it.
+const FAULT_OBJECTIVES: &str = "objective.faults.NAME";
+
+/// One key of a table, as Markdown cells.
+#[derive(Clone, PartialEq)]
+struct Row {
+    key: String,
+    kind: String,
+    default: String,
+    description: String,
+}
+
+impl Row {
+    fn new(key: &str, schema: &Value, required: bool) -> Row {
+        let (mut description, unit) = description(schema);
+        if description.is_empty() {
+            description.extend(FALLBACKS.iter().find(|(known, _)| *known == key).map(|(_, text)| *text));
+        }
+        let kind = unit.map_or_else(|| kind(schema), |unit| format!("{} ({unit})", kind(schema)));
+        let default = match &schema["default"] {
+            _ if required => "required".to_owned(),
+            Value::Null => String::new(),
+            value => format!("`{}`", toml(value)),
+        };
+        Row { key: key.to_owned(), kind, default, description }
+    }
+
+    fn is_same_setting(&self, other: &Row) -> bool {
+        (&self.key, &self.kind, &self.description) == (&other.key, &other.kind, &other.description)
+    }
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The entries of a JSON object, sorted even if a dependency enables serde_json's `preserve_order`.
+fn entries(value: &Value) -> BTreeMap<&str, &Value> {
+    value.as_object().into_iter().flatten().map(|(key, value)| (key.as_str(), value)).collect()
+}
+
+fn toml(value: &Value) -> String {
+    if !value.is_object() {
+        return value.to_string().replace(',', ", ");
+    }
+    let pairs: Vec<String> = entries(value).iter().map(|(key, value)| format!("{key} = {}", toml(value))).collect();
+    format!("{{ {} }}", pairs.join(", "))
+}
+
+/// The meaning and the unit of a key, without the allowed values and the source.
+fn description(schema: &Value) -> (String, Option<&str>) {
+    let text = schema["description"].as_str().unwrap_or_default();
+    let Some((text, _)) = text.split_once(SOURCE) else { return (text.to_owned(), None) };
+    let (text, unit) = text.split_once(UNIT).map_or((text, None), |(text, unit)| (text, unit.strip_suffix('.')));
+    (text.rsplit_once(". ").map_or_else(|| text.to_owned(), |(meaning, _)| format!("{meaning}.")), unit)
+}
+
+/// Names the type of a string by a distinctive part of its pattern.
+fn string_kind(pattern: &str) -> &'static str {
+    let kinds = [("outside|", "string"), ("master-", "string"), ("a-z0-9", "name"), ("^v?", "version")];
+    let kinds = kinds.into_iter().chain([("%", "percentage"), ("µ", "duration")]);
+    let found = kinds.into_iter().find(|(part, _)| pattern.contains(part));
+    found.map_or(if pattern.is_empty() { "string" } else { "quantity" }, |(_, kind)| kind)
+}
+
+fn kind(schema: &Value) -> String {
+    let alternatives = list(&schema["anyOf"]);
+    if let Some(value) = schema.get("const") {
+        return format!("`{value}`");
+    }
+    if let Some(values) = schema.get("enum") {
+        return list(values).iter().map(|value| format!("`{value}`")).collect::<Vec<_>>().join(", ");
+    }
+    if alternatives.iter().any(|alternative| alternative["properties"].get("lognormal").is_some()) {
+        return "distribution".to_owned();
+    }
+    match schema["type"].as_str() {
+        Some("string") => string_kind(schema["pattern"].as_str().unwrap_or_default()).to_owned(),
+        Some("array") => format!("list of {}", kind(&schema["items"])),
+        Some("object") => "table".to_owned(),
+        Some(other) => other.to_owned(),
+        None if alternatives.is_empty() => "table".to_owned(),
+        None => alternatives.iter().map(kind).collect::<Vec<_>>().join(" or "),
+    }
+}
+
+/// The table under a key, if there is one, and the suffix that its path gets.
+fn nested(schema: &Value) -> Option<(&'static str, &Value)> {
+    let is_table = |schema: &Value| schema.get("properties").is_some() || !variants(schema).is_empty();
+    let candidates = [("", schema), ("[]", &schema["items"]), (".NAME", &schema["additionalProperties"])];
+    candidates.into_iter().find(|(_, schema)| is_table(schema))
+}
+
+/// The alternative forms of a table, such as one per strategy.
+fn variants(schema: &Value) -> Vec<&Value> {
+    let alternatives = if schema["type"] == "object" { list(&schema["anyOf"]) } else { &[] };
+    alternatives.iter().filter(|alternative| alternative.get("properties").is_some()).collect()
+}
+
+/// The value that selects a variant, such as a strategy's name.
+fn selector(variant: &Value) -> Option<&str> {
+    entries(&variant["properties"]).into_values().find_map(|schema| schema["const"].as_str())
+}
+
+fn rows(table: &Value) -> Vec<Row> {
+    let is_required = |key: &str| list(&table["required"]).iter().any(|required| required == key);
+    let keys = entries(&table["properties"]).into_iter();
+    keys.map(|(key, schema)| Row::new(key, schema, is_required(key))).collect()
+}
+
+#[derive(Default)]
+struct Reference<'a> {
+    text: String,
+    /// The properties of each table written so far, with its path.
+    written: Vec<(&'a Value, String)>,
+}
+
+impl<'a> Reference<'a> {
+    fn paragraph(&mut self, text: &str) {
+        if !text.is_empty() {
+            self.text += &format!("\n{}\n", escaped(text));
+        }
+    }
+
+    fn rows(&mut self, rows: &[Row]) {
+        if !rows.is_empty() {
+            self.text += "\n| Key | Type | Default | Description |\n|---|---|---|---|\n";
+        }
+        for Row { key, kind, default, description } in rows {
+            let description = escaped(description).replace('|', "\\|");
+            self.text += &format!("| `{key}` | {kind} | {default} | {description} |\n");
+        }
+    }
+
+    /// Writes a table and then the tables inside it. A table that was already written becomes a link.
+    fn table(&mut self, path: &str, table: &'a Value) {
+        let properties = &table["properties"];
+        let variants = variants(table);
+        if !variants.is_empty() {
+            return self.variants(path, &variants);
+        }
+        let mut own = rows(table);
+        let mut inner = Vec::new();
+        for row in &mut own {
+            let Some((suffix, schema)) = nested(&properties[&row.key]) else { continue };
+            let path = format!("{path}.{}{suffix}", row.key).trim_start_matches('.').to_owned();
+            if path == FAULT_OBJECTIVES {
+                row.kind = "[table](objectives.md#with-faults)".to_owned();
+                continue;
+            }
+            let keys = schema.get("properties").unwrap_or(schema);
+            let known = self.written.iter().find(|(other, _)| *other == keys).map(|(_, path)| path.clone());
+            let target = known.as_deref().unwrap_or(&path);
+            row.kind = row.kind.replace("table", &format!("[table](#{})", super::anchor(target)));
+            if known.is_none() {
+                self.written.push((keys, path.clone()));
+                inner.push((path, schema));
+            }
+        }
+        self.rows(&own);
+        for (path, schema) in inner {
+            self.text += &format!("\n## `{path}`\n");
+            self.paragraph(&description(schema).0);
+            self.table(&path, schema);
+        }
+    }
+
+    /// Writes the keys that all variants share, then each variant. A key that an earlier variant has described is
+    /// listed with its default only.
+    fn variants(&mut self, path: &str, variants: &[&Value]) {
+        let all: Vec<Vec<Row>> = variants.iter().map(|variant| rows(variant)).collect();
+        let common: Vec<Row> =
+            all[0].iter().filter(|row| all.iter().all(|other| other.contains(row))).cloned().collect();
+        self.rows(&common);
+        let mut described: Vec<(Row, String)> = Vec::new();
+        for (index, (variant, rows)) in variants.iter().zip(all).enumerate() {
+            let name = selector(variant).map_or_else(|| format!("form {}", index + 1), |name| format!("`{name}`"));
+            let chosen =
+                rows.iter().find(|row| selector(variant).is_some_and(|name| row.kind == format!("`\"{name}\"`")));
+            let chosen = chosen.map(|row| row.key.clone());
+            self.text += &match &chosen {
+                Some(key) => format!("\n### `{path}.{key}` = {name}\n"),
+                None => format!("\n### `{path}`, {name}\n"),
+            };
+            self.paragraph(&description(variant).0);
+            let mut new = Vec::new();
+            let mut repeated: BTreeMap<String, Vec<String>> = BTreeMap::new();
+            for row in rows.into_iter().filter(|row| !common.contains(row) && Some(&row.key) != chosen.as_ref()) {
+                match described.iter().find(|(earlier, _)| earlier.is_same_setting(&row)) {
+                    Some((_, owner)) => {
+                        let default =
+                            if row.default.is_empty() { String::new() } else { format!(" ({})", row.default) };
+                        repeated.entry(owner.clone()).or_default().push(format!("`{}`{default}", row.key));
+                    }
+                    None => new.push(row),
+                }
+            }
+            self.rows(&new);
+            described.extend(new.into_iter().map(|row| (row, name.clone())));
+            for (owner, keys) in repeated {
+                self.paragraph(&format!("Keys shared with {owner}, and their defaults here: {}.", keys.join(", ")));
+            }
+        }
+    }
+}
+
+/// Keeps Markdown from reading `<name>` outside code spans as HTML.
+fn escaped(text: &str) -> String {
+    let parts = text.split('`').enumerate();
+    let parts = parts.map(|(index, part)| if index % 2 == 0 { part.replace('<', "&lt;") } else { part.to_owned() });
+    parts.collect::<Vec<_>>().join("`")
+}
+
+#[test]
+fn the_scenario_reference_is_up_to_date() {
+    let schema = rollproof::scenario::schema();
+    let json = schema.to_string();
+    assert!(json.contains(UNIT) && json.contains(SOURCE), "the schema's descriptions changed; update UNIT and SOURCE");
+    let mut reference = Reference { text: format!("{INTRODUCTION}\n## Top level\n"), ..Reference::default() };
+    reference.table("", &schema);
+    let path = super::root().join(FILE);
+    if std::env::var_os("BLESS").is_some() {
+        fs::write(&path, &reference.text).expect("the page is written");
+    }
+    let committed = fs::read_to_string(&path).unwrap_or_default().replace("\r\n", "\n");
+    assert!(committed == reference.text, "{FILE} is out of date; run this test with BLESS=1 to regenerate it");
+}
