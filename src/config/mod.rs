@@ -16,10 +16,12 @@ pub mod reader;
 pub mod records;
 pub mod render;
 pub mod resource;
+pub(crate) mod selector;
 pub mod settings;
 pub mod source;
 pub mod syntax;
 pub mod table;
+pub(crate) mod taint;
 pub mod value;
 
 mod alike;

@@ -9,8 +9,8 @@ use super::source::{SourceId, Sources, TextSpan};
 use super::syntax::{self, Syntax};
 use super::value::{Key, Table, Value, ValueKind, shortened};
 
-/// Most values, tables and arrays in one text. A scenario has some hundreds.
-pub const MAX_VALUES: usize = 100_000;
+/// Most values, tables and arrays in one text. A scenario that lists the pods of a large cluster has one for each.
+pub const MAX_VALUES: usize = 400_000;
 
 /// Parses a whole source. What is wrong is reported; what could be read is returned all the same.
 pub fn parse(sources: &Sources, id: SourceId, problems: &Diagnostics) -> Table {

@@ -57,6 +57,7 @@ pub(super) fn holds() -> Outcome {
         strategy: "kops-1.15".to_owned(),
         presets: Vec::new(),
         never_struck: Vec::new(),
+        existing_problems: Vec::new(),
         verdict: Verdict::Holds,
         reasons: Vec::new(),
         next: Vec::new(),

@@ -10,6 +10,9 @@ use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::sim::outcome::{ApiFigures, UpgradeResult, Verdict};
 
+/// The most problems from before the upgrade that are printed under the verdict.
+const EXISTING_PROBLEMS_MAX: usize = 5;
+
 /// How the page looks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Style {
@@ -102,6 +105,12 @@ fn verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     }
     for fault in &outcome.never_struck {
         page.paragraph("  fault never injected: ", fault);
+    }
+    for problem in outcome.existing_problems.iter().take(EXISTING_PROBLEMS_MAX) {
+        page.paragraph("  before the upgrade: ", problem);
+    }
+    if let more @ 1.. = outcome.existing_problems.len().saturating_sub(EXISTING_PROBLEMS_MAX) {
+        page.paragraph("  before the upgrade: ", &format!("{more} more problems are listed in the JSON result"));
     }
 }
 

@@ -3,6 +3,7 @@
 use super::apis;
 use super::app_records::{APP, FLAW, HPA, NONE_SOURCE, PROBE, ROUTERS, SIDECAR, VOLUME};
 use super::budget::{self, Demand};
+use super::layout::PodKeys;
 use super::lower::Lower;
 use super::pool::ReadPool;
 use super::rollout_records::{DAEMON_ROLLOUT, ROLLOUT, STATEFUL_ROLLOUT};
@@ -33,6 +34,7 @@ pub(super) struct ReadApp<'a> {
     pub(super) traffic: Item<'a>,
     pub(super) pdb: Option<Demand>,
     pub(super) fields: Fields,
+    pub(super) pods: PodKeys,
     /// Where the app stands.
     pub(super) place: Place,
     /// The app that serves the metrics of its autoscaler, and where it is named.
@@ -132,6 +134,8 @@ fn one<'a>(
     let header = format!("app.{}", printed_key(&key.name));
     let fields = Fields::read(&APP, &mut reader);
     lower.page.table(&format!("[{header}]"), &fields.lines());
+    let pods = PodKeys::read(&mut reader);
+    lower.page.lines(&pods.lines);
     let probes =
         ["readiness", "liveness", "startup"].map(|probe| probe_of(lower, &header, probe, &reader.optional(probe)));
     let uses_apis = apis::read(lower, &reader.optional("uses_apis"));
@@ -162,7 +166,7 @@ fn one<'a>(
     spec.hpa = hpa;
     [spec.readiness, spec.liveness, spec.startup] = probes;
     spec.uses_apis = uses_apis;
-    ReadApp { spec, header, traffic, pdb, fields, place: key.place, metrics }
+    ReadApp { spec, header, traffic, pdb, fields, pods, place: key.place, metrics }
 }
 
 /// Requests end with the first container that stops. A plain sidecar is stopped together with the app, by its own hook.

@@ -8,7 +8,7 @@ use super::strategy::Chosen;
 use crate::base::IntOrPercent;
 use crate::config::{Diagnostics, Place, Problem, code};
 use crate::strategy::{Target, cluster_api_refuses};
-use crate::world::spec::{BudgetRule, Keeper, Spec, Spread, WorkloadKind};
+use crate::world::spec::{BudgetRule, Keeper, Layout, Spec, Spread, WorkloadKind};
 
 /// Most machines of a scenario, masters included: twenty times what Kubernetes supports.
 pub const MAX_NODES: u64 = 100_000;
@@ -20,6 +20,7 @@ pub const MAX_APPS: u64 = 10_000;
 /// A scenario and where its values stand.
 pub(super) struct Given<'g, 'a> {
     pub(super) spec: &'g Spec,
+    pub(super) layout: &'g Layout,
     pub(super) cluster: &'g Places,
     pub(super) pools: &'g [ReadPool],
     pub(super) apps: &'g [ReadApp<'a>],
@@ -35,7 +36,9 @@ pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
     for app in given.apps {
         apis::warn(app, (given.spec.control_plane.from, given.spec.control_plane.to), problems);
         manners(app, problems);
-        fits(given, app, problems);
+        if !given.layout.allows_pending {
+            fits(given, app, problems);
+        }
         reached(given, app, problems);
     }
     if given.pools.is_empty() && !given.spec.control_plane.schedulable && !given.apps.is_empty() {

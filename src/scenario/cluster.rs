@@ -1,6 +1,7 @@
 //! `[cluster]`: versions, masters, etcd, timings.
 
 use super::balancer_records::API_BALANCERS;
+use super::layout::GroupKeys;
 use super::lower::Lower;
 use super::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, ETCD_VERSION_SOURCE, TIMINGS};
 use super::pool::{group, machine};
@@ -22,6 +23,14 @@ pub(super) struct Cluster {
     /// Machines that the account may run.
     pub(super) quota: Option<u32>,
     pub(super) given: Places,
+    pub(super) nodes: PlaneNodes,
+    pub(super) allows_pending: bool,
+}
+
+/// The control plane's part of the layout.
+pub(super) struct PlaneNodes {
+    pub(super) keys: GroupKeys,
+    pub(super) hidden: bool,
 }
 
 /// Where the values stand that later checks speak of.
@@ -50,14 +59,25 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Cluster {
     }
     let etcd = etcd(lower, &cluster.optional("etcd"), (from, to));
     let plane = plane(lower, &cluster.optional("control_plane"), (from, to), etcd);
-    let (control_plane, replicas) = plane;
+    let (control_plane, nodes, replicas) = plane;
     let timings = Fields::within(&TIMINGS, &cluster.optional("timings"));
     lower.page.table("[cluster.timings]", &timings.lines());
     let cloud = Fields::within(&CLOUD, &cluster.optional("cloud"));
     lower.page.table("[cluster.cloud]", &cloud.lines());
     let quota = cloud.optional("quota").map(|values| values.count("quota") as u32);
+    let allows_pending = cluster.optional("allow_pending_pods").bool().unwrap_or(false);
+    if allows_pending {
+        lower.page.table("[cluster]", &["allow_pending_pods = true".to_owned()]);
+    }
     cluster.finish();
-    Cluster { control_plane, quota, timings: timings_of(&timings), given: Places { replicas, target, versions } }
+    Cluster {
+        control_plane,
+        nodes,
+        allows_pending,
+        quota,
+        timings: timings_of(&timings),
+        given: Places { replicas, target, versions },
+    }
 }
 
 /// The versions before and after, where the latter stands, and whether both were given.
@@ -132,10 +152,11 @@ fn plane(
     item: &Item<'_>,
     (from, to): (Version, Version),
     etcd: EtcdSpec,
-) -> (ControlPlaneSpec, Place) {
+) -> (ControlPlaneSpec, PlaneNodes, Place) {
     let empty = Table::empty(item.place());
     let mut reader = item.table().unwrap_or_else(|| Reader::new(&empty, lower.problems));
     let own = Fields::read(&CONTROL_PLANE, &mut reader);
+    let nodes = PlaneNodes { keys: GroupKeys::read(&mut reader), hidden: own.values.flag("hidden") };
     let balancer = API_BALANCERS.read(&reader.optional("load_balancer"));
     let server = Fields::within(&API_SERVER, &reader.optional("api_server"));
     let controllers = Fields::within(&CONTROLLERS, &reader.optional("controllers"));
@@ -144,6 +165,7 @@ fn plane(
     reader.finish();
     let page = &mut lower.page;
     page.table("[cluster.control_plane]", &own.lines());
+    page.lines(&nodes.keys.lines);
     page.table("[cluster.control_plane.load_balancer]", &balancer.lines());
     page.table("[cluster.control_plane.api_server]", &server.lines());
     page.table("[cluster.control_plane.controllers]", &controllers.lines());
@@ -170,7 +192,7 @@ fn plane(
         // The volume of a member of etcd is in one zone.
         group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..group(&groups) },
     };
-    (spec, own.given("replicas").unwrap_or(item.place()))
+    (spec, nodes, own.given("replicas").unwrap_or(item.place()))
 }
 
 /// Leader election's own rule. Source: client-go tools/leaderelection/leaderelection.go, NewLeaderElector.

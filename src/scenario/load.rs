@@ -12,7 +12,7 @@ use crate::config::{
 use crate::fault::FaultSpec;
 use crate::observe::laws::Objective;
 use crate::strategy::delivery::Rollout;
-use crate::world::spec::Spec;
+use crate::world::spec::{Layout, Spec};
 use std::sync::Arc;
 
 /// Keys of which one table has only one, so that an override of one replaces the other.
@@ -54,6 +54,8 @@ pub struct Scenario {
     /// What the strategy's cloud decides where the scenario does not say, such as a preset of load balancers.
     pub presets: Vec<String>,
     pub(super) resolved: String,
+    /// Individual nodes, scheduling constraints and the initial state.
+    pub(crate) layout: Arc<Layout>,
 }
 
 /// What a scenario may not have meant.
@@ -239,6 +241,7 @@ fn scenario(lowered: Lowered, root: Table, own: &Own, warnings: Warnings) -> Sce
         about: lowered.about,
         hash,
         spec: lowered.spec,
+        layout: lowered.layout,
         strategy: lowered.strategy,
         rollouts: lowered.rollouts,
         beside: lowered.beside,

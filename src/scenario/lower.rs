@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::beside::{self, Beside};
 use super::cloud::{self, Cloud};
+use super::layout::{self, LayoutKeys};
 use super::page::Page;
 use super::strategy::Chosen;
 use super::{
@@ -18,7 +19,7 @@ use crate::fault::FaultSpec;
 use crate::strategy::delivery::Rollout;
 use crate::strategy::goals;
 use crate::world::behaviour::etcd::of_kubernetes;
-use crate::world::spec::Spec;
+use crate::world::spec::{Layout, Spec};
 
 /// Version of the format of scenarios.
 pub const SCHEMA: u32 = 1;
@@ -46,6 +47,7 @@ pub(super) struct Lowered {
     pub(super) name: String,
     pub(super) about: String,
     pub(super) spec: Arc<Spec>,
+    pub(super) layout: Arc<Layout>,
     pub(super) strategy: Chosen,
     pub(super) rollouts: Vec<Rollout>,
     pub(super) beside: Vec<Beside>,
@@ -59,15 +61,7 @@ pub(super) struct Lowered {
 /// Lowers the whole file. `fallback` is the name of a scenario that gives none.
 pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnostics) -> Lowered {
     own.check(problems);
-    let mut lower = Lower {
-        problems,
-        own,
-        page: Page::default(),
-        cloud: Cloud::of(root),
-        is_kops: cloud::is_kops(root),
-        shutdown_grace: Span::ZERO,
-        presets: BTreeSet::new(),
-    };
+    let mut lower = Lower::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
     let (name, about) = lower.head(&mut reader, fallback);
     let cluster = cluster::read(&mut lower, &reader.required("cluster"));
@@ -96,31 +90,41 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
         horizon: limits.horizon,
         tail: limits.tail,
     };
+    let keys = LayoutKeys {
+        control_plane: &cluster.nodes.keys,
+        hides_control_plane: cluster.nodes.hidden,
+        pools: pools.iter().map(|pool| &pool.nodes).collect(),
+        apps: apps.iter().map(|app| &app.pods).collect(),
+        quotas: layout::quotas(&mut lower, &reader.optional("resource_quota"), &spec),
+        allows_pending: cluster.allows_pending,
+    };
+    let layout = Arc::new(layout::compile(keys, &mut spec, problems));
     spec.probes = probe::read(&mut lower, &reader.optional("probe"), &spec);
     let given = &cluster.given;
-    let given = checks::Given { spec: &spec, cluster: given, pools: &pools, apps: &apps, strategy: &strategy };
+    let given =
+        checks::Given { spec: &spec, layout: &layout, cluster: given, pools: &pools, apps: &apps, strategy: &strategy };
     checks::report(&given, problems);
     let faults = fault::read(&mut lower, &reader.optional("fault"), &spec);
     let beside = beside::read(&mut lower, &reader.optional("actor"), &spec);
     reader.finish();
-    let resolved = lower.page.text().to_owned();
+    let (spec, resolved) = (Arc::new(spec), lower.page.text().to_owned());
     let presets = lower.presets.into_iter().collect();
-    Lowered {
-        name,
-        about,
-        spec: Arc::new(spec),
-        strategy,
-        rollouts,
-        beside,
-        faults,
-        objectives,
-        limits,
-        presets,
-        resolved,
-    }
+    Lowered { name, about, spec, layout, strategy, rollouts, beside, faults, objectives, limits, presets, resolved }
 }
 
-impl Lower<'_> {
+impl<'a> Lower<'a> {
+    fn new(root: &Table, own: &'a Own, problems: &'a Diagnostics) -> Lower<'a> {
+        Lower {
+            problems,
+            own,
+            page: Page::default(),
+            cloud: Cloud::of(root),
+            is_kops: cloud::is_kops(root),
+            shutdown_grace: Span::ZERO,
+            presets: BTreeSet::new(),
+        }
+    }
+
     /// Remembers a preset that the strategy's cloud has chosen.
     pub(super) fn chose(&mut self, what: &str, chosen: &section::Chosen) {
         if self.cloud.is_some() && chosen.is_unsaid() {

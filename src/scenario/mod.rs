@@ -16,6 +16,7 @@ mod cluster;
 mod fault;
 mod foreign;
 mod hops;
+mod layout;
 mod load;
 mod lower;
 mod more_load;

@@ -18,7 +18,7 @@ pub(super) static CONTROL_PLANE: Section = Section {
     ),
     optionals: &[],
 };
-static CONTROL_PLANE_SETTINGS: [Setting; 6] = [
+static CONTROL_PLANE_SETTINGS: [Setting; 7] = [
     count(
         ("replicas", "nodes"),
         (1, 9),
@@ -61,6 +61,13 @@ static CONTROL_PLANE_SETTINGS: [Setting; 6] = [
          for that kubelet's watches; `load-balancer`: any, through the load balancer.",
         "kOps, and kubeadm since 1.33 (ControlPlaneKubeletLocalMode), use the local API server; older kubeadm uses \
          the load balancer",
+    ),
+    flag(
+        "hidden",
+        "false",
+        "Whether the control-plane nodes are invisible to the scheduler, so that they are not topology domains and run \
+         no workloads. A managed control plane is always invisible.",
+        "kubeadm and kOps register control-plane nodes as Node objects",
     ),
 ];
 

@@ -1,6 +1,7 @@
 //! `[[node_pool]]`: groups of worker machines.
 
 use super::cloud::Cloud;
+use super::layout::GroupKeys;
 use super::lower::{Lower, quoted};
 use super::pool_records::{MACHINES, NODE_GROUPS, POOL};
 use super::section::{Chosen, Fields};
@@ -13,6 +14,7 @@ pub(super) struct ReadPool {
     pub(super) spec: PoolSpec,
     /// Where its count stands.
     pub(super) count: Place,
+    pub(super) nodes: GroupKeys,
 }
 
 /// Names that labels of the masters use.
@@ -26,6 +28,7 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<ReadPool> {
         let name_item = reader.required("name");
         let name = name_item.name().unwrap_or_default().to_owned();
         let fields = Fields::read(&POOL, &mut reader);
+        let nodes = GroupKeys::read(&mut reader);
         let machines = MACHINES.read_or(&reader.optional("machine"), lower.cloud.map(Cloud::machine));
         lower.chose("instances", &machines);
         let groups = NODE_GROUPS.read_or(&reader.optional("group"), lower.cloud.map(Cloud::group));
@@ -45,12 +48,13 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<ReadPool> {
         lower.page.header("[[node_pool]]");
         lower.page.line(&format!("name = {}", quoted(&name)));
         lower.page.lines(&fields.lines());
+        lower.page.lines(&nodes.lines);
         lower.page.table("[node_pool.machine]", &machines.lines());
         lower.page.table("[node_pool.group]", &groups.lines());
         let size = size(lower, &fields, place);
         places.push(name_item.place());
         let spec = PoolSpec { size, ..spec_of(name, &fields, (&machines, lower.shutdown_grace), &groups) };
-        pools.push(ReadPool { spec, count: fields.given("count").unwrap_or(place) });
+        pools.push(ReadPool { spec, nodes, count: fields.given("count").unwrap_or(place) });
     }
     pools
 }

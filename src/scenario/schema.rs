@@ -2,8 +2,9 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::app_records::{APP, BUDGET, FLAW, HPA, PROBE, ROUTERS, VOLUME};
+use super::app_records::{APP, BUDGET, FLAW, HPA, PROBE, ROUTERS, SIDECAR, VOLUME};
 use super::balancer_records::API_BALANCERS;
+use super::layout::schema as layout;
 use super::lower::SCHEMA;
 use super::objective::{FAULTS_MAX, LIMITS, OBJECTIVE};
 use super::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, TIMINGS};
@@ -34,6 +35,7 @@ pub fn schema() -> Json {
         "node_pool": { "type": "array", "items": pool() },
         "app": { "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": app() },
         "budget": { "type": "array", "items": budget() },
+        "resource_quota": layout::quotas(),
         "strategy": strategy(),
         "rollout": { "type": "array", "items": rollout() },
         "webhook": { "type": "array", "items": webhook() },
@@ -55,7 +57,7 @@ fn set(schema: &mut Json, key: &str, value: Json) {
     }
 }
 
-fn closed(properties: Json, required: &[&str]) -> Json {
+pub(super) fn closed(properties: Json, required: &[&str]) -> Json {
     json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
 }
 
@@ -149,21 +151,20 @@ fn or_none(table: Json) -> Json {
 
 fn cluster() -> Json {
     let versions = |required: &[&str]| closed(json!({ "from": version(), "to": version() }), required);
-    let plane = section(
-        &CONTROL_PLANE,
-        &[
-            ("load_balancer", presets(&API_BALANCERS, &[])),
-            ("api_server", section(&API_SERVER, &[], &[])),
-            ("controllers", section(&CONTROLLERS, &[], &[])),
-            ("machine", presets(&MACHINES, &[])),
-            ("group", presets(&NODE_GROUPS, &[])),
-        ],
-        &[],
-    );
+    let mut plane = layout::group();
+    plane.extend([
+        ("load_balancer", presets(&API_BALANCERS, &[])),
+        ("api_server", section(&API_SERVER, &[], &[])),
+        ("controllers", section(&CONTROLLERS, &[], &[])),
+        ("machine", presets(&MACHINES, &[])),
+        ("group", presets(&NODE_GROUPS, &[])),
+    ]);
+    let plane = section(&CONTROL_PLANE, &plane, &[]);
     let etcd = section(&ETCD_SECTION, &[("version", versions(&[]))], &[]);
     let properties = json!({
         "version": versions(&["from", "to"]),
         "control_plane": plane,
+        "allow_pending_pods": layout::allow_pending_pods(),
         "etcd": etcd,
         "timings": section(&TIMINGS, &[], &[]),
         "cloud": section(&CLOUD, &[], &[]),
@@ -176,11 +177,9 @@ fn name() -> Json {
 }
 
 fn pool() -> Json {
-    section(
-        &POOL,
-        &[("name", name()), ("machine", presets(&MACHINES, &[])), ("group", presets(&NODE_GROUPS, &[]))],
-        &["name"],
-    )
+    let mut more = layout::group();
+    more.extend([("name", name()), ("machine", presets(&MACHINES, &[])), ("group", presets(&NODE_GROUPS, &[]))]);
+    section(&POOL, &more, &["name"])
 }
 
 fn bound() -> Json {
@@ -213,24 +212,23 @@ fn app() -> Json {
     rollouts.push(json!({}));
     let groups = json!({ "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": group() });
     let removed: Vec<&str> = crate::world::behaviour::removed_apis::REMOVED_APIS.iter().map(|api| api.name).collect();
-    let mut schema = section(
-        &APP,
-        &[
-            ("readiness", probe()),
-            ("liveness", probe()),
-            ("startup", probe()),
-            ("rollout", json!({ "type": "object", "anyOf": rollouts })),
-            ("flaw", section(&FLAW, &[], &[])),
-            ("router", presets(&ROUTERS, &["none"])),
-            ("volume", or_none(section(&VOLUME, &[], &[]))),
-            ("pdb", or_none(demand(&[], &[]))),
-            ("hpa", or_none(section(&HPA, &[], &[]))),
-            ("load_balancer", presets(&SERVICE_BALANCERS, &[])),
-            ("traffic", groups),
-            ("uses_apis", json!({ "type": "array", "items": { "enum": removed } })),
-        ],
-        &[],
-    );
+    let mut more = layout::app();
+    more.extend([
+        ("sidecar", section(&SIDECAR, &[], &[])),
+        ("readiness", probe()),
+        ("liveness", probe()),
+        ("startup", probe()),
+        ("rollout", json!({ "type": "object", "anyOf": rollouts })),
+        ("flaw", section(&FLAW, &[], &[])),
+        ("router", presets(&ROUTERS, &["none"])),
+        ("volume", or_none(section(&VOLUME, &[], &[]))),
+        ("pdb", or_none(demand(&[], &[]))),
+        ("hpa", or_none(section(&HPA, &[], &[]))),
+        ("load_balancer", presets(&SERVICE_BALANCERS, &[])),
+        ("traffic", groups),
+        ("uses_apis", json!({ "type": "array", "items": { "enum": removed } })),
+    ]);
+    let mut schema = section(&APP, &more, &[]);
     for (keyword, decided) in rollout_by_kind() {
         set(&mut schema, &keyword, decided);
     }

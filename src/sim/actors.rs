@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::existing;
 use crate::base::{Id, Time};
 use crate::observe::figures::Figures;
 use crate::scenario::Scenario;
@@ -328,7 +329,9 @@ pub(super) fn with_causes(why: String, world: &World) -> String {
     let waiting = first_pending(world.spec().apps.ids(), world).filter(|pending| !why.contains(pending));
     let hooks = world.api().refusing().map(|refusing| webhook(refusing, world));
     let hooks: String = hooks.filter(|hook| !why.contains(hook)).map(|hook| format!("; {hook}")).collect();
-    why + &waiting.map_or(String::new(), |waiting| format!("; {waiting}")) + &more + &hooks
+    let quota = world.spec().apps.ids().find_map(|app| existing::over_quota(world, app));
+    let causes: String = waiting.into_iter().chain(quota).map(|cause| format!("; {cause}")).collect();
+    why + &causes + &more + &hooks
 }
 
 /// The first pod of these apps that finds no node, and why.

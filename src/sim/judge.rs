@@ -52,6 +52,7 @@ pub(super) fn outcome(
         strategy: scenario.strategy.name().to_owned(),
         presets: scenario.presets.clone(),
         never_struck: run.faults.never_struck(&run.world),
+        existing_problems: run.existing_problems.to_vec(),
         verdict,
         reasons,
         next: Vec::new(),

@@ -4,6 +4,7 @@ mod actors;
 mod branch;
 #[cfg(test)]
 mod elisions;
+mod existing;
 mod faults;
 mod follow;
 mod judge;

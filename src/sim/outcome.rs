@@ -28,6 +28,10 @@ pub struct Outcome {
     /// target did not exist then. Rate-based faults (`every`) are not listed, because they need not fire in every run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub never_struck: Vec<String>,
+    /// Problems that the cluster had before the upgrade, such as cordoned nodes and Pending or unready pods. They affect
+    /// the verdict only if they block a drain or make an outage worse.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub existing_problems: Vec<String>,
     /// Whether the upgrade met its objective.
     pub verdict: Verdict,
     /// The violated invariants, or the reasons why the verdict is undecided. Empty if the verdict is `holds`.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::actors::{Drivers, with_causes};
+use super::existing;
 use super::faults::Faults;
 use super::judge;
 use super::outcome::Outcome;
@@ -104,6 +105,8 @@ pub(super) enum Limit {
 #[derive(Clone, Debug)]
 pub struct Simulation {
     pub(super) world: World,
+    /// What was wrong with the cluster at time zero.
+    pub(super) existing_problems: Arc<[String]>,
     pub(super) drivers: Drivers,
     pub(super) faults: Faults,
     pub(super) figures: Figures,
@@ -175,13 +178,13 @@ impl Simulation {
     /// When the cluster could not be healthy.
     pub fn new(scenario: &Scenario, seed: u64, trace: bool) -> Result<Simulation, InternalError> {
         let spec = Arc::clone(&scenario.spec);
-        let mut world = World::begin(Arc::clone(&spec), seed)?;
+        let mut world = World::begin_with(Arc::clone(&spec), Arc::clone(&scenario.layout), seed)?;
         let drivers = Drivers::new(scenario, &mut world);
         let faults = Faults::new(scenario, &mut world);
         let mut figures = Figures::new(
             spec.control_plane.replicas,
             world.etcd().leader().map_or(0, |(_, term)| term),
-            spec.apps.iter().map(|app| app.replicas),
+            spec.apps.ids().map(|app| existing::ready_pods(world.store(), app)),
         );
         figures.identities = Identities::begin(world.store(), &spec);
         let group =
@@ -194,6 +197,7 @@ impl Simulation {
         };
         let mut simulation = Simulation {
             demands: demands(&spec),
+            existing_problems: existing::problems(&world).into(),
             stall_after: settles_within(&spec),
             world,
             drivers,

@@ -172,7 +172,7 @@ impl ClusterAutoscaler {
         for (node, machine) in seen.instances() {
             let Some(pool) = machine.pool.filter(|pool| seen.spec.pools[*pool].size.is_some()) else { continue };
             match seen.node(node).filter(|_| machine.running) {
-                None if machine.running => packing.add(pool, machine.zone, seen.spec),
+                None if machine.running => packing.add(pool, machine.zone, seen),
                 // Registered, and not Ready for the first time yet.
                 Some(object) if object.ready == NodeReady::False && now < object.registered + self.provision_time => {
                     packing.will_open(node);
@@ -181,7 +181,7 @@ impl ClusterAutoscaler {
             }
         }
         for order in self.ordered.iter().filter(|order| order.machine(seen).is_none()) {
-            packing.add(order.pool, zone_of(order.pool, order.slot, seen), seen.spec);
+            packing.add(order.pool, zone_of(order.pool, order.slot, seen), seen);
         }
         packing
     }
@@ -196,7 +196,7 @@ impl ClusterAutoscaler {
             let pods = movable.filter_map(|pod| seen.pod(*pod));
             pods.filter(|pod| pod.node.is_none() && pod.is_live()).map(move |_| app)
         });
-        waiting.filter(|app| !packing.place(*app, seen.spec)).collect()
+        waiting.filter(|app| !packing.place(*app, seen)).collect()
     }
 
     /// Grows a group for the pods that find no room; whether it did.
@@ -208,7 +208,7 @@ impl ClusterAutoscaler {
             let mut free = most.saturating_sub(self.size(pool, seen));
             let (mut tried, mut slots, mut placed) = (packing.clone(), Vec::new(), Vec::new());
             for app in homeless {
-                if tried.place(*app, seen.spec) {
+                if tried.place(*app, seen) {
                     placed.push(*app);
                     continue;
                 }
@@ -217,8 +217,8 @@ impl ClusterAutoscaler {
                 }
                 let slot = self.free_slot(pool, &slots, seen);
                 let mut grown = tried.clone();
-                grown.add(pool, zone_of(pool, slot, seen), seen.spec);
-                if grown.place(*app, seen.spec) {
+                grown.add(pool, zone_of(pool, slot, seen), seen);
+                if grown.place(*app, seen) {
                     (tried, free) = (grown, free - 1);
                     slots.push(slot);
                     placed.push(*app);
@@ -273,7 +273,7 @@ impl ClusterAutoscaler {
             if *left <= least || seen.node(node).is_none() || !self.is_removable(node, &packing, seen) {
                 continue;
             }
-            if packing.empty(node, &pods_to_move(node, seen), seen.spec) {
+            if packing.empty(node, &pods_to_move(node, seen), seen) {
                 *left -= 1;
                 let since = self.unneeded.iter().find(|(other, _)| *other == node).map_or(now, |(_, since)| *since);
                 unneeded.push((node, since));
@@ -295,7 +295,7 @@ impl ClusterAutoscaler {
         }
         let Some(room) = packing.rooms.iter().find(|room| room.node == Some(node)) else { return false };
         let unready = seen.node(node).is_some_and(|object| object.ready != NodeReady::True);
-        let low = f64::from(room.used(seen.spec)) < self.threshold.as_f64() * 1000.0;
+        let low = f64::from(room.used()) < self.threshold.as_f64() * 1000.0;
         low || unready
     }
 
@@ -469,7 +469,7 @@ fn idle(pool: PoolId, machines: usize, pods: &[AppId], seen: &Reported<'_>) -> u
 }
 
 fn zone_of(pool: PoolId, slot: u32, seen: &Reported<'_>) -> ZoneId {
-    ZoneId(slot % seen.spec.pools[pool].zones.max(1))
+    seen.store().layout().zone_of_slot(seen.spec, Some(pool), slot)
 }
 
 impl Actor for ClusterAutoscaler {

@@ -124,7 +124,7 @@ impl Descheduler {
         let packing = Packing::of(seen);
         let shares = |node: NodeId| {
             let room = packing.rooms.iter().find(|room| room.node == Some(node));
-            room.map_or([0; 3], |room| room.shares(seen.spec))
+            room.map_or([0; 3], |room| room.shares())
         };
         let pools = |node: &NodeId| seen.instance(*node).pool.is_some();
         let open = packing.rooms.iter().filter(|room| room.is_open()).filter_map(|room| room.node).filter(pools);
@@ -244,7 +244,7 @@ fn skewed(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
         }
         let Some(pod) = domains[most].1.pop() else { return };
         let node = seen.store().pods().now(pod).node;
-        if node.is_some_and(|node| packing.fits_elsewhere(app, node, seen.spec)) {
+        if node.is_some_and(|node| packing.fits_elsewhere(app, node, seen)) {
             victims.push(pod);
         }
         (counts[most], counts[least]) = (counts[most] - 1, counts[least] + 1);
@@ -262,7 +262,7 @@ fn may_be_evicted(app: AppId, seen: &Reported<'_>) -> bool {
 type Domain = (ZoneId, Option<NodeId>);
 
 fn in_pool(app: AppId, node: NodeId, seen: &Reported<'_>) -> bool {
-    seen.spec.suits(&seen.spec.apps[app], seen.instance(node).pool)
+    seen.store().allows(seen.spec, app, node, seen.instance(node).pool)
 }
 
 fn of_app(app: AppId, pods: &[PodId], seen: &Reported<'_>) -> Vec<PodId> {

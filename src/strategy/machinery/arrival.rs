@@ -56,8 +56,8 @@ impl Group {
     /// Zones that its machines are spread over; at least one.
     pub fn zones(self, seen: &Reported<'_>) -> u32 {
         match self {
-            Group::Masters => seen.spec.control_plane.zones.max(1),
-            Group::Workers(pool) => seen.spec.pools[pool].zones.max(1),
+            Group::Masters => seen.store().layout().zones(seen.spec, None).len() as u32,
+            Group::Workers(pool) => seen.store().layout().zones(seen.spec, Some(pool)).len() as u32,
             Group::AllWorkers | Group::Everything => 1,
         }
     }

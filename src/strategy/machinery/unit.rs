@@ -319,7 +319,7 @@ impl UnitRun {
         if self.successor.is_some() {
             return;
         }
-        let slot = free_slot(crew.group, turn.seen.instance(self.node).slot, crew.claimed, turn.seen);
+        let slot = free_slot(crew.group, turn.seen.slot_for_zone_of(self.node), crew.claimed, turn.seen);
         let (place, order) = match crew.group {
             Group::Workers(pool) => {
                 crew.claimed.push(slot);

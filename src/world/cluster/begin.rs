@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::base::{Id, Name, Shared, Time, Version};
+use crate::base::{Name, Shared, Time, Version};
 use crate::engine::Draws;
 use crate::world::cluster::members::MemberOrders;
 use crate::world::cluster::restore::Backups;
@@ -19,13 +19,13 @@ use crate::world::components::proxy::Proxies;
 use crate::world::components::routers::Routers;
 use crate::world::components::scheduler::{Filter, Schedulers};
 use crate::world::components::static_pods::StaticPods;
-use crate::world::ids::{AppId, ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
+use crate::world::ids::{ClientId, MasterId, NodeId, PoolId, ZoneId};
 use crate::world::messages::effects::{Ctx, Effects};
 use crate::world::messages::fact::Fact;
 use crate::world::messages::reported::{Changes, Instance};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{AppSpec, Place, ServiceKind, Spec, WorkloadKind};
-use crate::world::store::{Change, Component, Endpoint, NodeObject, NodeReady, Phase, Revision, Store};
+use crate::world::spec::{AppSpec, Layout, Place, ServiceKind, Spec};
+use crate::world::store::{Change, Component, NodeObject, NodeReady, Phase, Revision, Store};
 use crate::world::tables::network::Network;
 use crate::world::tables::pulse::{LEASE_RENEW, Pulses};
 use crate::world::tables::rules::Rules;
@@ -50,7 +50,7 @@ pub struct NeverHealthy {
 }
 
 /// The reason of a [`NeverHealthy`] whose pods need the same volume on different nodes.
-const SHARED_VOLUME: &str = "the pods share one ReadWriteOnce volume, which is attached to another node";
+pub(super) const SHARED_VOLUME: &str = "the pods share one ReadWriteOnce volume, which is attached to another node";
 
 impl NeverHealthy {
     /// Suggests a fix for a message that contains this error. Takes text because a failed proof keeps only the message.
@@ -72,7 +72,12 @@ impl World {
     /// # Errors
     /// When its own scheduler finds no place for some pod: a cluster that never became healthy proves nothing.
     pub fn begin(spec: Arc<Spec>, seed: u64) -> Result<World, NeverHealthy> {
-        let mut world = World::bare(spec, seed);
+        World::begin_with(spec, Arc::default(), seed)
+    }
+
+    /// A cluster at time zero, in the state that `layout` describes.
+    pub(crate) fn begin_with(spec: Arc<Spec>, layout: Arc<Layout>, seed: u64) -> Result<World, NeverHealthy> {
+        let mut world = World::bare(spec, layout, seed);
         world.add_masters();
         world.add_pools();
         world.register_nodes();
@@ -86,9 +91,9 @@ impl World {
     }
 
     /// The tables and components, with nothing in them.
-    fn bare(spec: Arc<Spec>, seed: u64) -> World {
+    fn bare(spec: Arc<Spec>, layout: Arc<Layout>, seed: u64) -> World {
         let draws = Draws::new(seed, Purpose::COUNT);
-        let store = Store::new(&spec);
+        let store = Store::with_layout(&spec, layout);
         let (watches, net, serving) = (Watches::default(), Network::default(), ServingTable::default());
         let (pulses, rules, targets) = (Pulses::default(), Rules::default(), Targets::new(spec.apps.len()));
         let (runtimes, mut out) = (Runtimes::default(), Effects::default());
@@ -172,10 +177,8 @@ impl World {
         self.schedulers = Schedulers::new(schedulers);
         for slot in 0..replicas {
             let (label, master) = (format!("master-{}", slot + 1), Some(MasterId(slot)));
-            let zone = ZoneId(slot % self.spec.control_plane.zones.max(1));
-            let (detached, running) = (false, true);
-            let instance = Instance { pool: None, master, slot, zone, version: from, detached, running, label };
-            self.add_machine(instance, 0, true);
+            // Reports and fault targets identify a control-plane node by this label, so it does not get its real name.
+            self.add_machine(Instance { master, label, ..self.first_instance(None, slot) }, 0, true);
         }
     }
 
@@ -188,22 +191,27 @@ impl World {
     }
 
     fn add_pools(&mut self) {
-        let from = self.spec.control_plane.from;
         for pool in self.spec.pools.ids() {
             for slot in 0..self.spec.pools[pool].count {
-                let label = format!("{}-{}", self.spec.pools[pool].name, slot + 1);
-                let instance = Instance {
-                    pool: Some(pool),
-                    master: None,
-                    slot,
-                    zone: ZoneId(slot % self.spec.pools[pool].zones.max(1)),
-                    version: from,
-                    detached: false,
-                    running: true,
-                    label,
-                };
-                self.add_machine(instance, 0, true);
+                self.add_machine(self.first_instance(Some(pool), slot), 0, true);
             }
+        }
+    }
+
+    /// The instance at this position of a group before the upgrade.
+    fn first_instance(&self, pool: Option<PoolId>, slot: u32) -> Instance {
+        let layout = self.store.layout();
+        let listed = layout.initial_node(pool, slot);
+        let group = pool.map_or("master", |pool| &self.spec.pools[pool].name);
+        Instance {
+            pool,
+            master: None,
+            slot,
+            zone: listed.map_or_else(|| layout.zone_of_slot(&self.spec, pool, slot), |node| node.zone),
+            version: listed.and_then(|node| node.version).unwrap_or(self.spec.control_plane.from),
+            detached: false,
+            running: true,
+            label: listed.map_or_else(|| format!("{group}-{}", slot + 1), |node| node.name.clone()),
         }
     }
 
@@ -246,7 +254,7 @@ impl World {
         outside
             || webhooks
             || self.spec.groups.iter().any(|group| {
-                let hosts = |app| self.spec.suits(&self.spec.apps[app], pool);
+                let hosts = |app| self.store.layout().group_allows(&self.spec, app, pool);
                 let here = match group.place {
                     Place::Pool(place) => pool == Some(place),
                     Place::App(app) => hosts(app),
@@ -258,66 +266,20 @@ impl World {
 
     fn register_nodes(&mut self) {
         for node in self.cloud.instances().ids() {
-            let version = self.cloud.instances()[node].version;
+            let Instance { version, pool, slot, .. } = self.cloud.instances()[node];
             self.set(Change::RegisterNode { node, version });
             self.set(Change::NodeStatus { node, ready: NodeReady::True });
             self.set(Change::NodeTaints { node, no_schedule: false, no_execute: false });
+            if self.store.layout().initial_node(pool, slot).is_some_and(|node| node.cordoned) {
+                self.set(Change::Cordon { node, unschedulable: true });
+            }
         }
     }
 
     /// A write that was there before the run began.
-    fn set(&mut self, change: Change) {
+    pub(super) fn set(&mut self, change: Change) {
         let done = self.store.apply(&change, Time::ZERO);
         debug_assert!(done.is_ok(), "the first state is consistent: {change:?}");
-    }
-
-    fn place_pods(&mut self) -> Result<(), NeverHealthy> {
-        self.schedulers.prepare(&mut ctx!(self));
-        // DaemonSets' pods come with their nodes, before all others.
-        let (daemons, others): (Vec<AppId>, Vec<AppId>) =
-            self.spec.apps.ids().partition(|app| self.spec.apps[*app].is_daemon());
-        for app in daemons.into_iter().chain(others) {
-            let indices = self.first_indices(app);
-            let replicas = indices.len() as u32;
-            for (placed, index) in indices.into_iter().enumerate() {
-                let (pod, placed) = (self.create_pod(app, index), placed as u32);
-                let never = |why| NeverHealthy { app: self.spec.apps[app].name.clone(), placed, replicas, why };
-                let node = self.schedulers.place(pod, &mut ctx!(self)).map_err(|why| never(why.to_string()))?;
-                let volume = self.store.volume_of(pod);
-                let holder = volume.and_then(|volume| self.store.volume(volume).attached);
-                if holder.is_some_and(|other| other != node) {
-                    return Err(never(SHARED_VOLUME.to_owned()));
-                }
-                self.set(Change::Bind { pod, node });
-                self.set(Change::PodStatus { pod, phase: Phase::Running, ready: true });
-                if let Some(volume) = volume {
-                    self.set(Change::AttachVolume { volume, node });
-                }
-            }
-            let pods = self.store.pods_of(app).iter().map(|pod| (*pod, Endpoint::Ready)).collect();
-            self.set(Change::Endpoints { app, pods });
-        }
-        Ok(())
-    }
-
-    /// What an app's first pods are: identities, nodes, or just so many.
-    fn first_indices(&self, app: AppId) -> Vec<Option<u32>> {
-        let asked = &self.spec.apps[app];
-        match asked.kind {
-            WorkloadKind::Deployment => vec![None; asked.replicas as usize],
-            WorkloadKind::StatefulSet { .. } => (0..asked.replicas).map(Some).collect(),
-            WorkloadKind::DaemonSet { .. } => {
-                let machines = self.cloud.instances().entries();
-                let suited = machines.filter(|(_, machine)| self.spec.suits(asked, machine.pool));
-                suited.map(|(node, _)| Some(node.0)).collect()
-            }
-        }
-    }
-
-    fn create_pod(&mut self, app: AppId, index: Option<u32>) -> PodId {
-        let set = self.store.deployments().now(app).sets[0];
-        self.set(index.map_or(Change::CreatePod { set }, |index| Change::CreatePodAt { set, index }));
-        PodId::from_index(self.store.pods().len() - 1)
     }
 
     fn fill_budgets(&mut self) {
@@ -345,7 +307,9 @@ impl World {
         for pod in self.store.pods().ids() {
             let object = self.store.pods().now(pod);
             let (app, name) = (object.app, self.store.pods().name(pod));
-            if let (Some(node), true) = (object.node, self.spec.apps[app].router.is_some()) {
+            if let (Some(node), true) =
+                (object.node, self.spec.apps[app].router.is_some() && object.phase == Phase::Running)
+            {
                 self.add_router(pod, node, name, app);
             }
         }
@@ -372,13 +336,13 @@ impl World {
                 self.pulses.set(node, true, Time::ZERO);
             }
             let pods = self.store.pods_on(node).to_vec();
-            for pod in &pods {
+            for pod in pods.iter().filter(|pod| self.store.pods().now(**pod).phase == Phase::Running) {
                 self.serving.set(*pod, crate::world::tables::serving::Serving::Open);
             }
             self.kubelets.begin(node, &pods, &mut ctx!(self));
             if self.proxies.client(node).is_some() {
                 self.rules.set(node, self.store.revision());
-                self.proxies.begin(node, from, &mut ctx!(self));
+                self.proxies.begin(node, self.cloud.instances()[node].version, &mut ctx!(self));
             }
         }
         for pod in self.store.pods().ids() {

@@ -2,6 +2,7 @@
 
 pub mod begin;
 mod commits;
+mod first_pods;
 mod machines;
 mod members;
 mod nature;

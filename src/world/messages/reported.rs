@@ -252,9 +252,17 @@ impl<'a> Reported<'a> {
         if !asked.is_daemon() {
             return self.store.deployments().now(app).replicas;
         }
-        let suits =
-            |(node, machine): &(NodeId, &Instance)| self.node(*node).is_some() && self.spec.suits(asked, machine.pool);
+        let suits = |(node, machine): &(NodeId, &Instance)| {
+            self.node(*node).is_some() && self.store.allows(self.spec, app, *node, machine.pool)
+        };
         self.instances().filter(suits).count() as u32
+    }
+    /// A position in a node's group from which a new node launches in the zone that this node was meant for.
+    pub(crate) fn slot_for_zone_of(&self, node: NodeId) -> u32 {
+        let (instance, layout) = (self.instance(node), self.store.layout());
+        let is_listed = layout.initial_node(instance.pool, 0).is_some();
+        let turn = || layout.zones(self.spec, instance.pool).position(|zone| zone == instance.zone);
+        is_listed.then(turn).flatten().map_or(instance.slot, |turn| turn as u32)
     }
     /// How many pods a drain of the node has to move.
     pub fn pods_to_move(&self, node: NodeId) -> usize {

@@ -2,12 +2,16 @@
 
 mod app;
 mod cluster;
+mod layout;
+mod pod_rules;
 mod probe;
 mod traffic;
 mod webhook;
 
 pub use app::*;
 pub use cluster::*;
+pub(crate) use layout::*;
+pub(crate) use pod_rules::*;
 pub use probe::*;
 pub use traffic::*;
 pub use webhook::*;

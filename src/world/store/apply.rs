@@ -95,12 +95,16 @@ impl Store {
         if self.app_facts[app].stateful && self.of_app[app].iter().any(|pod| self.index_of(*pod) == index) {
             return Err(ApiError::Conflict);
         }
+        if self.exceeded_quota(app).is_some() {
+            return Err(ApiError::Forbidden);
+        }
         let facts = &mut self.app_facts[app];
         let ordinal = facts.created;
         facts.created += 1;
         let id = self.pods.create(set, ordinal, now, self.revision);
         self.indices.extend(index.map(|index| (id, index)));
         self.of_app[app].push(id);
+        self.inherit_health(id, app, index);
         self.touch(Touched::Pod(id));
         Ok(())
     }

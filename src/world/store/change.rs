@@ -260,7 +260,7 @@ pub enum ApiError {
     NotFound,
     /// 500 of the eviction subresource: more than one budget selects the pod.
     SeveralBudgets,
-    /// 403: too many disrupted pods unconfirmed.
+    /// 403: a PodDisruptionBudget has too many unconfirmed evictions, or a new pod would exceed a ResourceQuota.
     Forbidden,
     /// 500: an admission webhook that must be asked did not answer.
     Webhook,

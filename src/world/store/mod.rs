@@ -7,6 +7,7 @@ mod apply;
 mod change;
 mod disks;
 mod evict;
+mod health;
 mod history;
 mod log;
 mod objects;
@@ -22,8 +23,8 @@ use std::sync::Arc;
 
 use crate::base::{Id, IdVec, Name, Shared};
 use crate::world::behaviour::Behaviour;
-use crate::world::ids::{AppId, BudgetId, NodeId, PodId, SetId, VolumeId, ZoneId};
-use crate::world::spec::Spec;
+use crate::world::ids::{AppId, BudgetId, NodeId, PodId, PoolId, SetId, VolumeId, ZoneId};
+use crate::world::spec::{Layout, Site, Spec};
 use log::Log;
 
 /// What a committed write touched; watchers are told by kind.
@@ -101,12 +102,22 @@ pub struct Store {
     budget_facts: IdVec<BudgetId, BudgetFacts>,
     /// How the API server at work treats evictions.
     evictions: evict::Evictions,
+    /// Node labels and taints, scheduling constraints and quotas.
+    layout: Arc<Layout>,
+    /// In order of creation.
+    unhealthy: Vec<health::UnhealthyPod>,
 }
 
 impl Store {
     /// An API with the scenario's Deployments and budgets, and no pod or node yet.
     pub fn new(spec: &Spec) -> Store {
+        Store::with_layout(spec, Arc::default())
+    }
+
+    pub(crate) fn with_layout(spec: &Spec, layout: Arc<Layout>) -> Store {
         let mut store = Store {
+            layout,
+            unhealthy: Vec::new(),
             revision: Revision(1),
             log: Log::new(Revision(1)),
             pods: Pods::default(),
@@ -150,6 +161,13 @@ impl Store {
         store
     }
 
+    pub(crate) fn layout(&self) -> &Layout {
+        &self.layout
+    }
+    /// Whether the labels and taints of a node in this pool allow a workload's pods.
+    pub(crate) fn allows(&self, spec: &Spec, app: AppId, node: NodeId, pool: Option<PoolId>) -> bool {
+        self.layout.allows(spec, app, Site { node: Some(node), pool, zone: self.zones[node] })
+    }
     /// The newest revision.
     pub fn revision(&self) -> Revision {
         self.revision

@@ -59,7 +59,7 @@ use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::spec::{Place, Spec};
-use crate::world::store::Revision;
+use crate::world::store::{Phase, Revision};
 use crate::world::tables::serving::Serving;
 
 /// Inside apps and their clients.
@@ -193,7 +193,7 @@ impl Traffic {
         for pod in ctx.store.pods().ids() {
             backends.learn_pod(pod, ctx);
             let object = ctx.store.pods().now(pod);
-            if object.node.is_some() && object.is_healthy() {
+            if object.node.is_some() && object.is_live() && object.phase == Phase::Running {
                 backends.pods[pod].life = Life::Running;
                 backends.set_serving(pod, Serving::Open);
                 ctx.notify(Notice::Serves(pod, Serving::Open));

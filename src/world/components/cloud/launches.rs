@@ -51,11 +51,6 @@ impl Launches {
     }
 }
 
-/// Failure domains of a group, the masters' without one.
-fn zones_of(pool: Option<PoolId>, ctx: &Ctx<'_>) -> u32 {
-    pool.map_or(ctx.spec.control_plane.zones, |pool| ctx.spec.pools[pool].zones)
-}
-
 impl Cloud {
     /// A trouble begins.
     pub fn trouble_begins(&mut self, trouble: Trouble) {
@@ -88,7 +83,7 @@ impl Cloud {
         };
         let zone = match order {
             Order::Replace(node) => self.instances[node].zone,
-            Order::Grow(pool, slot) => ZoneId(slot % zones_of(pool, ctx).max(1)),
+            Order::Grow(pool, slot) => ctx.store.layout().zone_of_slot(ctx.spec, pool, slot),
         };
         if let Some(at) = self.launches.forgone.iter().position(|other| *other == order) {
             self.launches.forgone.remove(at);
@@ -145,8 +140,10 @@ impl Cloud {
         if has_room(zone) {
             return Ok(zone);
         }
-        let others = (0..zones_of(pool, ctx))
-            .map(ZoneId)
+        let others = ctx
+            .store
+            .layout()
+            .zones(ctx.spec, pool)
             .filter(|other| asked.zone_fallback && *other != zone && has_room(*other));
         others.min_by_key(|other| (self.standing(pool, *other), *other)).ok_or(Refusal::Zone)
     }

@@ -183,7 +183,8 @@ impl Cloud {
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
         let incarnation = self.in_slot(old.slot).filter(same_place).count() as u32;
         let version = old.pool.map_or(self.masters_template, |pool| self.templates[pool]);
-        let first = old.label.split('.').next().unwrap_or_default();
+        // Only a replacement's label ends in an incarnation. A real node name may contain dots too.
+        let first = old.label.rsplit_once('.').filter(|_| incarnation > 1).map_or(&*old.label, |(first, _)| first);
         let label = format!("{first}.{incarnation}");
         (Instance { version, label, detached: false, running: true, ..old.clone() }, incarnation)
     }

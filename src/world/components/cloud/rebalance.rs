@@ -66,7 +66,7 @@ impl Cloud {
             return None;
         }
         let count = |zone: &ZoneId| own.iter().filter(|other| *other == zone).count();
-        let zones = || (0..spec.zones).map(ZoneId);
+        let zones = || ctx.store.layout().zones(ctx.spec, Some(pool));
         let fewest = zones().min_by_key(|zone| (count(zone), *zone))?;
         let most = zones().map(|zone| count(&zone)).max()?;
         (most >= count(&fewest) + 2 && self.place(Some(pool), fewest, ctx) == Ok(fewest)).then_some(fewest)

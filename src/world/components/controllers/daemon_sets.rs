@@ -101,7 +101,7 @@ impl DaemonSets {
             return;
         }
         for (app, daemon) in &mut self.apps {
-            let suits = ctx.spec.suits(&ctx.spec.apps[*app], desk.machines[node].pool);
+            let suits = ctx.store.allows(ctx.spec, *app, node, desk.machines[node].pool);
             if suits && daemon.count(node).active == 0 {
                 daemon.dirty.insert(node);
                 queue.add(Key::Deployment(*app), desk, ctx);
@@ -166,9 +166,8 @@ impl Daemon {
     ) -> Vec<PodId> {
         let mut surplus = Vec::new();
         let mut left = BURST;
-        let asked = &ctx.spec.apps[app];
         while let Some(node) = self.dirty.pop_first() {
-            if desk.node(node, ctx).is_none() || !ctx.spec.suits(asked, desk.machines[node].pool) {
+            if desk.node(node, ctx).is_none() || !ctx.store.allows(ctx.spec, app, node, desk.machines[node].pool) {
                 continue;
             }
             let count = *self.count(node);
@@ -255,8 +254,9 @@ impl Round {
             let recheck = ControllersEvent::RolloutRecheck { master: desk.master, app };
             ctx.at(next, Event::Controllers(recheck));
         }
-        let wanted =
-            |node: &NodeId| desk.node(*node, ctx).is_some() && ctx.spec.suits(asked, desk.machines[*node].pool);
+        let wanted = |node: &NodeId| {
+            desk.node(*node, ctx).is_some() && ctx.store.allows(ctx.spec, app, *node, desk.machines[*node].pool)
+        };
         Round { nodes: desk.machines.ids().filter(wanted).map(|node| (node, pairs[node])).collect() }
     }
 

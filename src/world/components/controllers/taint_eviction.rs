@@ -43,7 +43,11 @@ impl TaintEviction {
         if *self.due(node) != Some(ctx.now) {
             return;
         }
+        let out_of_service = desk.node(node, ctx).is_some_and(|object| object.out_of_service);
         for (pod, object) in pods_on(node, desk, ctx) {
+            if ctx.store.layout().app(object.app).tolerates_unreachable && !out_of_service {
+                continue;
+            }
             // The DaemonSet controller's tolerations have no end (`util/daemonset_util.go`).
             if object.is_live() && !has_ended(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
                 desk.run(Errand::TaintEviction, node, Change::DeletePod { pod, grace: None }, ctx);

@@ -37,7 +37,7 @@ use crate::world::ids::{ClientId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{Ctx, Notice, Outcome};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
-use crate::world::store::{PodObject, Revision, Touched};
+use crate::world::store::{Phase, PodObject, Revision, Touched};
 pub use faults::{Doomed, KubeletDisturbance, Registry};
 use machine::Kubelet;
 pub use machine::KubeletFlaw;
@@ -199,9 +199,14 @@ impl Kubelets {
         self.nodes[node].begin_run(version, ctx);
         for pod in pods {
             let object = ctx.store.pods().now(*pod);
+            if object.phase == Phase::Pending {
+                self.adopt(node, *pod, &object, ctx);
+                continue;
+            }
             self.nodes[node].remember_image(object.app);
             push_short(&mut self.nodes[node].pods, *pod);
-            self.workers.insert(*pod, Worker::long_running(node));
+            let (posted, unhealthy) = ((object.phase, object.ready), !object.ready);
+            self.workers.insert(*pod, Worker { posted, unhealthy, ..Worker::long_running(node) });
             self.workers.rest(*pod, &ctx.spec.apps[object.app], ctx.now);
         }
         ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));

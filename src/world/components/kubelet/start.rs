@@ -11,6 +11,7 @@ use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
+use crate::world::spec::Health;
 use crate::world::store::PodObject;
 
 impl Kubelets {
@@ -18,7 +19,8 @@ impl Kubelets {
     pub(super) fn adopt(&mut self, node: NodeId, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let balancer = ctx.spec.apps[object.app].balancer.as_ref();
         let gated = balancer.is_some_and(|balancer| balancer.readiness_gate) && !object.ready;
-        self.workers.insert(pod, Worker { gated, ..Worker::new(node, object, ctx.now) });
+        let unhealthy = ctx.store.health(pod) != Health::Ready;
+        self.workers.insert(pod, Worker { gated, unhealthy, ..Worker::new(node, object, ctx.now) });
         push_short(&mut self.nodes[node].pods, pod);
         self.enter_for(pod, Stage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
     }
@@ -39,7 +41,7 @@ impl Kubelets {
     pub(super) fn make_sandbox(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
-        if self.nodes[worker.node].leaving {
+        if self.nodes[worker.node].leaving || ctx.store.health(pod) == Health::NotStarting {
             return;
         }
         if !self.nodes[worker.node].has_network() && !app.host_network {

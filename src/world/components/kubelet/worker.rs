@@ -93,6 +93,8 @@ pub(super) struct Worker {
     pub(super) sandbox_dead: bool,
     /// A readiness gate keeps it from being Ready.
     pub(super) gated: bool,
+    /// The scenario says that this pod never becomes Ready.
+    pub(super) unhealthy: bool,
 }
 
 impl Worker {
@@ -131,6 +133,7 @@ impl Worker {
             gone: false,
             sandbox_dead: false,
             gated: false,
+            unhealthy: false,
         }
     }
 
@@ -154,7 +157,7 @@ impl Worker {
     /// What the API should say: phase and readiness.
     pub(super) fn status(&self) -> (Phase, bool) {
         let phase = if self.ran { Phase::Running } else { Phase::Pending };
-        match self.ready && self.seen && !self.resets() {
+        match self.ready && self.seen && !self.resets() && !self.unhealthy {
             true if self.gated => (Phase::Gated, false),
             ready => (phase, ready),
         }

@@ -28,7 +28,7 @@ impl Bound {
 
     /// Why a node will not.
     pub(super) fn rules_out(self, node: NodeId, machine: &Machine) -> Option<Filter> {
-        if self.zone.is_some_and(|zone| zone != machine.zone) {
+        if self.zone.is_some_and(|zone| zone != machine.site.zone) {
             Some(Filter::VolumeZone)
         } else {
             self.node.is_some_and(|own| own != node).then_some(Filter::VolumeNode)

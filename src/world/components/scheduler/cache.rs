@@ -10,7 +10,6 @@ use super::spots::Spots;
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::AppSpec;
 use crate::world::store::{NodeObject, Phase, PodObject};
 
 /// How the cache holds a pod.
@@ -59,13 +58,13 @@ pub(super) struct Cache {
 
 impl Cache {
     /// Nothing heard yet, of a scheduler that gives tainted nodes this weight.
-    pub(super) fn new(apps: &IdVec<AppId, AppSpec>, taint_weight: i32) -> Cache {
+    pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> Cache {
         Cache {
             nodes: Vec::new(),
             held: IdVec::new(),
-            spots: apps.iter().map(|_| Spots::default()).collect(),
+            spots: ctx.spec.apps.iter().map(|_| Spots::default()).collect(),
             order: Order::default(),
-            classes: Classes::new(apps, taint_weight),
+            classes: Classes::new(ctx, taint_weight),
         }
     }
     /// Where an app's pods stand.
@@ -81,7 +80,7 @@ impl Cache {
     pub(super) fn learn(&mut self, machines: &IdVec<NodeId, Machine>) {
         let known = self.nodes.len();
         if known < machines.len() {
-            self.nodes.extend(machines.iter().skip(known).map(|machine| Record::of(machine.zone)));
+            self.nodes.extend(machines.iter().skip(known).map(|machine| Record::of(machine.site.zone)));
         }
     }
 
@@ -98,12 +97,12 @@ impl Cache {
             self.classes.node_changed(node);
         }
         if old.0 != new.0 {
-            self.order.set(node, machines[node].zone, object.exists);
+            self.order.set(node, machines[node].site.zone, object.exists);
         }
         old != new
     }
 
-    /// Takes a pod's newest version into the cache; whether it has left a node.
+    /// Takes a pod's newest version into the cache; returns whether that may let a Pending pod be scheduled.
     pub(super) fn absorb_pod(&mut self, pod: PodId, object: &PodObject, ctx: &Ctx<'_>) -> bool {
         let ended = match object.phase {
             Phase::Succeeded | Phase::Failed => true,
@@ -116,7 +115,8 @@ impl Cache {
         }
         let new = Held { node, live: object.is_live(), assumed: false };
         self.hold(pod, object.app, new, ctx);
-        old.node.is_some() && node.is_none()
+        let is_recounted = node.is_some() && (old.assumed || old != new);
+        old.node.is_some() && node.is_none() || is_recounted && ctx.store.layout().app(object.app).is_awaited
     }
     /// Places a pod before the API knows.
     pub(super) fn assume(&mut self, pod: PodId, app: AppId, node: NodeId, ctx: &Ctx<'_>) {
@@ -149,8 +149,8 @@ impl Cache {
     }
 
     /// Looks up what all nodes are to an app's pods now.
-    pub(super) fn look(&mut self, app: AppId, asked: &AppSpec, machines: &IdVec<NodeId, Machine>) {
-        self.classes.look((app, asked), &self.nodes, machines);
+    pub(super) fn look(&mut self, app: AppId, machines: &IdVec<NodeId, Machine>, ctx: &Ctx<'_>) {
+        self.classes.look(app, &self.nodes, machines, ctx);
     }
     /// What all nodes were to an app's pods when that was last looked up.
     pub(super) fn class(&self, app: AppId) -> &Class {

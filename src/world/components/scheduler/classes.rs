@@ -1,11 +1,14 @@
 //! Pods that ask for the same: which nodes have room for one more, and what they score with it but for spread. Looked up
 //! again where a node has changed.
 
-use super::record::{Machine, Record, has_room, suits_pool};
+use std::collections::BTreeMap;
+
+use super::record::{Machine, Record, excludes, short_of};
 use super::scores::Scores;
 use crate::base::id_set::{WORD, bit_of};
 use crate::base::{Id, IdSet, IdVec};
-use crate::world::ids::{AppId, NodeId, PoolId};
+use crate::world::ids::{AppId, NodeId};
+use crate::world::messages::effects::Ctx;
 use crate::world::spec::AppSpec;
 
 /// A score of one plugin. Source: `framework.MaxNodeScore`.
@@ -25,11 +28,8 @@ pub(super) struct Classes {
 }
 
 /// What all nodes are to pods that ask for the same.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Class {
-    cpu: u32,
-    memory: u32,
-    pools: (Option<PoolId>, Vec<PoolId>),
     /// By word of nodes: what they score with such a pod more.
     scores: Vec<Scores>,
     /// Nodes that have changed since they were scored, and the same as a set.
@@ -39,19 +39,15 @@ pub(super) struct Class {
 
 impl Classes {
     /// Of these apps, no node known yet.
-    pub(super) fn new(apps: &IdVec<AppId, AppSpec>, taint_weight: i32) -> Classes {
-        let mut classes: Vec<Class> = Vec::new();
-        let mut of = |app: &AppSpec| {
-            let pools = (&app.pool, &app.more_pools);
-            let same = |class: &Class| {
-                (class.cpu, class.memory) == (app.cpu, app.memory) && (&class.pools.0, &class.pools.1) == pools
-            };
-            classes.iter().position(same).unwrap_or_else(|| {
-                classes.push(Class::of(app));
-                classes.len() - 1
-            })
-        };
-        let of_app = apps.iter().map(&mut of).collect();
+    pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> Classes {
+        let mut known = BTreeMap::new();
+        let mut of_app = IdVec::new();
+        for (id, app) in ctx.spec.apps.entries() {
+            let AppSpec { cpu, memory, pool, more_pools, .. } = app;
+            let (key, next) = ((cpu, memory, pool, more_pools, ctx.store.layout().app(id).class), known.len());
+            of_app.push(*known.entry(key).or_insert(next));
+        }
+        let classes = vec![Class::default(); known.len()];
         Classes { classes, of_app, taint_weight, looks: 0 }
     }
 
@@ -69,17 +65,17 @@ impl Classes {
     }
 
     /// Looks up what all nodes are to an app's pods now.
-    pub(super) fn look(
-        &mut self,
-        (app, asked): (AppId, &AppSpec),
-        nodes: &[Record],
-        machines: &IdVec<NodeId, Machine>,
-    ) {
+    pub(super) fn look(&mut self, app: AppId, nodes: &[Record], machines: &IdVec<NodeId, Machine>, ctx: &Ctx<'_>) {
+        let (asked, layout) = (&ctx.spec.apps[app], ctx.store.layout());
         let anew = |node: NodeId| {
             let record = Some(&nodes[node.index()]).filter(|record| record.exists)?;
+            let machine = &machines[node];
+            if excludes(ctx.spec, layout, app, record, machine).or_else(|| short_of(asked, record, machine)).is_some() {
+                return None;
+            }
             // Fewer PreferNoSchedule taints are better: `tainttoleration.go`, normalised in reverse.
             let untainted = i32::from(!record.avoided) * SCORE_MAX as i32 * self.taint_weight;
-            Some(score(asked, record, &machines[node])? + untainted)
+            Some(score(asked, record, machine) + untainted)
         };
         let class = &mut self.classes[self.of_app[app]];
         class.scores.resize_with(nodes.len().div_ceil(WORD), Scores::default);
@@ -100,33 +96,17 @@ impl Classes {
 }
 
 impl Class {
-    fn of(app: &AppSpec) -> Class {
-        let pools = (app.pool, app.more_pools.clone());
-        Class {
-            cpu: app.cpu,
-            memory: app.memory,
-            pools,
-            scores: Vec::new(),
-            stale: Vec::new(),
-            is_stale: IdSet::default(),
-        }
-    }
-
     /// What the nodes of a word score.
     pub(super) fn scores(&self, word: usize) -> &Scores {
         &self.scores[word]
     }
 }
 
-/// What a node's resources score with a pod of this app more. Nobody is put on one that is cordoned or tainted.
-fn score(app: &AppSpec, record: &Record, machine: &Machine) -> Option<i32> {
-    let closed = record.cordoned || record.tainted || !suits_pool(app, machine) || !has_room(app, record, machine);
-    if closed {
-        return None;
-    }
-    let of_cpu = (i64::from(record.cpu + app.cpu), i64::from(machine.cpu));
-    let of_memory = (i64::from(record.memory + app.memory), i64::from(machine.memory));
-    Some(((free_share(of_cpu) + free_share(of_memory)) / 2 + balance(of_cpu, of_memory)) as i32)
+/// The resource score of a node with one more pod of this workload.
+fn score(app: &AppSpec, record: &Record, machine: &Machine) -> i32 {
+    let of_cpu = (i64::from(record.cpu + app.cpu), i64::from(machine.capacity.cpu));
+    let of_memory = (i64::from(record.memory + app.memory), i64::from(machine.capacity.memory));
+    ((free_share(of_cpu) + free_share(of_memory)) / 2 + balance(of_cpu, of_memory)) as i32
 }
 
 /// Source: `noderesources/least_allocated.go`.

@@ -4,119 +4,99 @@
 
 use super::bound::Bound;
 use super::cache::Cache;
-use super::order::Order;
-use super::record::{Machine, Record, short_of, suits_pool};
-use super::spots::Spots;
+use super::record::{Machine, Record, excludes, short_of};
 use super::unschedulable::{Filter, Unschedulable};
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::effects::Ctx;
-use crate::world::spec::{AppSpec, Spread};
+use crate::world::spec::{Census, Conflict, Layout, PodCount, PodFilter, PodRules, Site, Spec};
 
-/// What the filters need to know beside the node itself.
+/// The nodes and pods as the scheduler's cache has them.
 #[derive(Clone, Copy)]
-pub(super) struct Wish<'a> {
-    pub(super) app: &'a AppSpec,
-    /// Where the app's pods stand.
-    pub(super) spots: &'a Spots,
-    /// Fewest live pods in a host, or zone, of the app's own pool.
-    fewest: u32,
-    /// Where its volume is.
+pub(super) struct Snapshot<'a> {
+    pub(super) cache: &'a Cache,
+    pub(super) machines: &'a IdVec<NodeId, Machine>,
+}
+
+impl Census for Snapshot<'_> {
+    type Host = NodeId;
+
+    fn hosts(&self) -> impl Iterator<Item = NodeId> {
+        self.cache.order.nodes()
+    }
+    fn site(&self, node: NodeId) -> Site {
+        self.machines[node].site
+    }
+    #[inline]
+    fn pods(&self, app: AppId, node: NodeId) -> PodCount {
+        let (all, live) = self.cache.spots(app).on(node);
+        PodCount { all, live }
+    }
+}
+
+/// All filters, prepared for scheduling one pod.
+pub(super) struct Filters<'a> {
+    app: AppId,
+    spec: &'a Spec,
+    layout: &'a Layout,
+    snapshot: Snapshot<'a>,
+    pods: PodFilter<'a, Snapshot<'a>>,
     volume: Bound,
 }
 
-impl<'a> Wish<'a> {
-    pub(super) fn of(
-        (app, volume): (AppId, Bound),
-        cache: &'a Cache,
-        machines: &IdVec<NodeId, Machine>,
-        ctx: &'a Ctx<'_>,
-    ) -> Wish<'a> {
-        let (asked, spots) = (&ctx.spec.apps[app], cache.spots(app));
-        Wish { app: asked, spots, fewest: fewest(asked, spots, &cache.order, machines), volume }
+impl<'a> Filters<'a> {
+    pub(super) fn new(app: AppId, volume: Bound, rules: &'a PodRules, snapshot: Snapshot<'a>, ctx: &Ctx<'a>) -> Self {
+        let (spec, layout) = (ctx.spec, ctx.store.layout());
+        Filters { app, spec, layout, snapshot, pods: PodFilter::new(spec, layout, app, rules, snapshot), volume }
     }
 
-    /// Nothing but its pool and room for it is asked of a node.
+    /// Whether the result depends only on the node itself, which the pod's class has already checked.
     pub(super) fn is_plain(&self) -> bool {
-        let spread = matches!(self.app.spread, Spread::Default | Spread::None);
-        spread && !self.app.host_port && self.volume.is_free()
+        self.pods.is_empty() && self.volume.is_free()
     }
 
-    /// Why a node does not take the pod.
-    pub(super) fn ruled_out(&self, node: NodeId, record: &Record, machine: &Machine) -> Option<Filter> {
-        let app = self.app;
-        if record.cordoned {
-            Some(Filter::Cordoned)
-        } else if record.tainted {
-            Some(Filter::Tainted)
-        } else if !suits_pool(app, machine) {
-            Some(Filter::Pool)
-        } else if let Some(elsewhere) = self.volume.rules_out(node, machine) {
-            Some(elsewhere)
-        } else if let Some(short) = short_of(app, record, machine) {
-            Some(short)
-        } else {
-            self.ruled_out_by_others(node, machine)
-        }
+    /// The first filter that rejects a node.
+    pub(super) fn rejects(&self, node: NodeId) -> Option<Filter> {
+        self.rejects_with(node, &self.snapshot.cache.nodes[node.index()])
     }
 
-    /// Why a node does not take the pod because of where others of its app stand.
-    fn ruled_out_by_others(&self, node: NodeId, machine: &Machine) -> Option<Filter> {
-        let (here, live) = self.spots.on(node);
-        if self.app.host_port && here > 0 {
-            return Some(Filter::Ports);
-        }
-        match self.app.spread {
-            Spread::Hosts(skew) if live + 1 > self.fewest + skew => Some(Filter::Spread),
-            Spread::Zones(skew) if self.spots.in_zone(machine.zone) + 1 > self.fewest + skew => Some(Filter::Spread),
-            Spread::OnePerHost if here > 0 => Some(Filter::AntiAffinity),
-            Spread::Together if here == 0 && !self.spots.is_empty() => Some(Filter::Affinity),
-            Spread::Hosts(_)
-            | Spread::Zones(_)
-            | Spread::OnePerHost
-            | Spread::Together
-            | Spread::Default
-            | Spread::None => None,
-        }
+    fn rejects_with(&self, node: NodeId, record: &Record) -> Option<Filter> {
+        let machine = &self.snapshot.machines[node];
+        let by_other_pods = || {
+            self.pods.conflict(node).map(|conflict| match conflict {
+                Conflict::HostPort => Filter::Ports,
+                Conflict::Spread => Filter::Spread,
+                Conflict::AntiAffinity => Filter::AntiAffinity,
+                Conflict::Affinity => Filter::Affinity,
+            })
+        };
+        excludes(self.spec, self.layout, self.app, record, machine)
+            .or_else(|| self.volume.rules_out(node, machine))
+            .or_else(|| short_of(&self.spec.apps[self.app], record, machine))
+            .or_else(by_other_pods)
     }
 
-    /// Why no node fits.
-    pub(super) fn nowhere(&self, cache: &Cache, machines: &IdVec<NodeId, Machine>) -> Unschedulable {
-        let (nodes, volume) = (cache.order.len() as u32, self.volume.zone);
-        let mut why = Unschedulable { nodes, volume, ..Unschedulable::default() };
-        let refusal = |node: NodeId| self.ruled_out(node, &cache.nodes[node.index()], &machines[node]);
-        cache.order.nodes().filter_map(refusal).for_each(|filter| why.count(filter));
+    /// Why no node fits, counting only the nodes that a real cluster would list.
+    pub(super) fn unschedulable(&self) -> Unschedulable {
+        let mut why = Unschedulable { volume: self.volume.zone, ..Unschedulable::default() };
+        let is_visible = |node: &NodeId| self.layout.is_visible(self.spec, self.snapshot.site(*node).pool);
+        for node in self.snapshot.hosts().filter(is_visible) {
+            why.nodes += 1;
+            self.rejects(node).into_iter().for_each(|filter| why.count(filter));
+        }
         why
     }
 }
 
-/// The smallest domain. Cordoned and tainted nodes form domains too (nodeTaintsPolicy Ignore, the default), masters that
-/// take no apps among them; nodes of pools that the app does not name do not.
-/// Source: `podtopologyspread/common.go` matchNodeInclusionPolicies.
-fn fewest(app: &AppSpec, spots: &Spots, order: &Order, machines: &IdVec<NodeId, Machine>) -> u32 {
-    let ignores_taints = !app.spread_honours_taints && app.pool.is_none();
-    let is_domain = |machine: &Machine| suits_pool(app, machine) || ignores_taints && machine.is_seen_master;
-    let eligible = || order.nodes().filter(|node| is_domain(&machines[*node]));
-    let least = match app.spread {
-        Spread::Hosts(_) => eligible().map(|node| spots.on(node).1).min(),
-        Spread::Zones(_) => eligible().map(|node| spots.in_zone(machines[node].zone)).min(),
-        Spread::Default | Spread::None | Spread::Together | Spread::OnePerHost => None,
-    };
-    least.unwrap_or(0)
-}
-
-/// The nodes, in the order of the search, that lack nothing but room for a pod of this app.
-pub(super) fn short_of_room(
-    what: (AppId, Bound),
-    (cache, machines): (&Cache, &IdVec<NodeId, Machine>),
-    ctx: &Ctx<'_>,
-) -> Vec<NodeId> {
-    let wish = Wish::of(what, cache, machines, ctx);
+/// The nodes, in search order, that would take a pod of this workload if they had enough free capacity.
+pub(super) fn short_of_room(app: AppId, volume: Bound, snapshot: Snapshot<'_>, ctx: &Ctx<'_>) -> Vec<NodeId> {
+    let rules = ctx.store.layout().rules(ctx.spec, app);
+    let filters = Filters::new(app, volume, &rules, snapshot, ctx);
     let suits = |node: &NodeId| {
-        let empty = Record { cpu: 0, memory: 0, pods: 0, ..cache.nodes[node.index()] };
-        wish.ruled_out(*node, &empty, &machines[*node]).is_none()
+        let empty = Record { cpu: 0, memory: 0, pods: 0, ..snapshot.cache.nodes[node.index()] };
+        filters.rejects_with(*node, &empty).is_none()
     };
-    cache.order.nodes().filter(suits).collect()
+    snapshot.hosts().filter(suits).collect()
 }
 
 /// A DaemonSet's pod: its node affinity leaves one node, whose cordon and taints it tolerates.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::SchedulerEvent;
 use super::bound::Bound;
 use super::cache::Cache;
-use super::filters::{on_its_node, short_of_room};
+use super::filters::{Snapshot, on_its_node, short_of_room};
 use super::placing::Placing;
 use super::preemption;
 use super::queue::Queue;
@@ -13,12 +13,11 @@ use super::record::{Machine, short_of};
 use super::unschedulable::Unschedulable;
 use crate::base::{Id, IdVec, Time};
 use crate::world::behaviour::Behaviour;
-use crate::world::ids::{AppId, ClientId, MasterId, NodeId, PodId};
+use crate::world::ids::{ClientId, MasterId, NodeId, PodId};
 use crate::world::lease::pack;
 use crate::world::messages::effects::{Ctx, Outcome, Reply, ReplyTo};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
-use crate::world::spec::AppSpec;
 use crate::world::store::{Change, PodObject, Revision, Touched};
 
 /// The kind of a binding's token.
@@ -49,7 +48,7 @@ impl Scheduler {
         (master, client): (MasterId, ClientId),
         incarnation: u32,
         behaviour: Behaviour,
-        apps: &IdVec<AppId, AppSpec>,
+        ctx: &Ctx<'_>,
     ) -> Scheduler {
         Scheduler {
             master,
@@ -57,7 +56,7 @@ impl Scheduler {
             incarnation,
             behaviour,
             cursor: Revision(0),
-            cache: Cache::new(apps, behaviour.taint_weight),
+            cache: Cache::new(ctx, behaviour.taint_weight),
             placing: Placing::default(),
             queue: Queue::new(behaviour.takes_backed_off),
             nominated: Vec::new(),
@@ -160,7 +159,8 @@ impl Scheduler {
         let object = ctx.store.pods().now(pod);
         let nominated = self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node);
         if let Some(node) = nominated
-            && short_of_room((object.app, Bound::of(pod, ctx)), (&self.cache, machines), ctx).contains(&node)
+            && short_of_room(object.app, Bound::of(pod, ctx), Snapshot { cache: &self.cache, machines }, ctx)
+                .contains(&node)
             && short_of(&ctx.spec.apps[object.app], &self.cache.nodes[node.index()], &machines[node]).is_none()
         {
             return Ok(node);
@@ -243,10 +243,10 @@ impl Scheduler {
         let known = self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node);
         let nodes = |cache: &Cache, app| match ctx.store.daemon_node(pod, ctx.spec) {
             Some(node) => vec![node],
-            None => short_of_room((app, Bound::of(pod, ctx)), (cache, machines), ctx),
+            None => short_of_room(app, Bound::of(pod, ctx), Snapshot { cache, machines }, ctx),
         };
         let app = ctx.store.pods().app(pod);
-        if !preemption::may(pod, known, self.cursor, ctx) {
+        if ctx.store.layout().app(app).never_preempts || !preemption::may(pod, known, self.cursor, ctx) {
             return;
         }
         let nodes = nodes(&self.cache, app);

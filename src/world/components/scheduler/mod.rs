@@ -24,7 +24,7 @@ use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::lease::{Election, LeaseEvent, Turn, unpack};
 use crate::world::messages::disturbance::Signal;
 use crate::world::messages::effects::{Ctx, Outcome};
-use crate::world::spec::MASTER_MAX_PODS;
+use crate::world::spec::Site;
 use crate::world::store::{Component, Revision};
 use leading::{BIND, Scheduler};
 use record::Machine;
@@ -91,16 +91,8 @@ impl Schedulers {
     /// A machine, in order of its id; its Node object may not exist yet. `pool` of `None` is a master.
     pub fn add_node(&mut self, node: NodeId, _name: Name, pool: Option<PoolId>, zone: u32, ctx: &mut Ctx<'_>) {
         debug_assert_eq!(node.index(), self.machines.len(), "machines come in order");
-        let plane = &ctx.spec.control_plane;
-        let (cpu, memory, max_pods, runs_apps) = match pool {
-            Some(pool) => {
-                let pool = &ctx.spec.pools[pool];
-                (pool.cpu, pool.memory, pool.max_pods, pool.runs_apps)
-            }
-            None => (plane.cpu, plane.memory, MASTER_MAX_PODS, plane.schedulable),
-        };
-        let is_seen_master = pool.is_none() && !plane.managed;
-        self.machines.push(Machine { pool, zone: ZoneId(zone), cpu, memory, max_pods, is_seen_master, runs_apps });
+        let site = Site { node: Some(node), pool, zone: ZoneId(zone) };
+        self.machines.push(Machine { site, capacity: ctx.store.layout().capacity(ctx.spec, site) });
     }
 
     /// Whether this master's process runs, leading or not.
@@ -111,7 +103,7 @@ impl Schedulers {
     /// Before the start of a run: reads the nodes as the store has them, for [`Schedulers::place`].
     pub fn prepare(&mut self, ctx: &mut Ctx<'_>) {
         let behaviour = Behaviour::of(ctx.spec.control_plane.from);
-        let mut scheduler = Scheduler::new((MasterId(0), ClientId(0)), 0, behaviour, &ctx.spec.apps);
+        let mut scheduler = Scheduler::new((MasterId(0), ClientId(0)), 0, behaviour, ctx);
         scheduler.list(ctx.store.revision(), false, &self.machines, ctx);
         self.builder = Some(Box::new(scheduler));
     }
@@ -223,7 +215,7 @@ impl Schedulers {
         let behaviour = Behaviour::of(self.election.version(master));
         let who = (master, self.clients[master.index()]);
         let incarnation = self.election.incarnation(master);
-        let mut scheduler = Scheduler::new(who, incarnation, behaviour, &ctx.spec.apps);
+        let mut scheduler = Scheduler::new(who, incarnation, behaviour, ctx);
         scheduler.list(at, true, &self.machines, ctx);
         scheduler.next_cycle(ctx);
         self.leading[master] = Some(Box::new(scheduler));

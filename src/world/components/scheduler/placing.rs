@@ -7,9 +7,10 @@ use std::ops::Range;
 use super::bound::Bound;
 use super::cache::Cache;
 use super::classes::{Class, SCORE_MAX};
-use super::filters::Wish;
+use super::filters::{Filters, Snapshot};
 use super::order::{Order, Stretch};
 use super::record::Machine;
+use super::spots::Spots;
 use super::unschedulable::Unschedulable;
 use crate::base::id_set::bit_of;
 use crate::base::{Id, IdVec, Name};
@@ -87,24 +88,29 @@ impl Placing {
         (cache, machines): (&mut Cache, &IdVec<NodeId, Machine>),
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
-        cache.look(app, &ctx.spec.apps[app], machines);
-        let (wish, class) = (Wish::of((app, volume), cache, machines, ctx), cache.class(app));
-        let (start, plain) = (self.start % cache.order.len().max(1), wish.is_plain());
-        let fits = |node: &NodeId| wish.ruled_out(*node, &cache.nodes[node.index()], &machines[*node]).is_none();
+        cache.look(app, machines, ctx);
+        let rules = ctx.store.layout().rules(ctx.spec, app);
+        let filters = Filters::new(app, volume, &rules, Snapshot { cache, machines }, ctx);
+        let (class, spots) = (cache.class(app), cache.spots(app));
+        let (start, plain) = (self.start % cache.order.len().max(1), filters.is_plain());
+        let fits = |node: &NodeId| filters.rejects(*node).is_none();
         let fitting = |stretch: Stretch| {
             let open = Stretch { bits: stretch.bits & class.scores(stretch.word).open(), ..stretch };
             if plain { open.bits } else { open.nodes().filter(fits).map(|node| bit_of(node).1).sum() }
         };
         let feasible = self.filter(start, &cache.order, fitting);
-        self.score(wish, class, cache.order.zones());
-        self.score_spread(wish, feasible);
+        self.score(spots, class, cache.order.zones());
+        // The default constraints apply only to pods that have none of their own.
+        if rules.spreads.is_empty() && ctx.spec.apps[app].spread != Spread::None {
+            self.score_spread(spots, feasible);
+        }
         let total = |some: &Candidates| some.score + self.spread[some.spreading].score;
         let best = self.candidates.iter().map(total).max();
         self.candidates.retain(|some| Some(total(some)) == best);
         self.feasible.clear();
         self.feasible.extend(self.candidates.iter().map(|some| some.nodes));
         let lot = |ties: usize| ctx.draw(Purpose::SchedulerTie, pod, attempt).below(ties as u64) as usize;
-        cache.order.pick(&mut self.feasible, start, lot).ok_or_else(|| wish.nowhere(cache, machines))
+        cache.order.pick(&mut self.feasible, start, lot).ok_or_else(|| filters.unschedulable())
     }
 
     /// Finds the nodes that fit, of those that the search comes to: from `start` to the end of the order, and on from its
@@ -149,13 +155,13 @@ impl Placing {
     }
 
     /// What the nodes that fit score but for spread.
-    fn score(&mut self, wish: Wish<'_>, class: &Class, zones: usize) {
-        let numbers = wish.spots.numbers();
+    fn score(&mut self, spots: &Spots, class: &Class, zones: usize) {
+        let numbers = spots.numbers();
         self.candidates.clear();
         self.spread.clear();
         self.spread.resize(zones * numbers, Spreading::default());
         for stretch in &self.feasible {
-            wish.spots.part(stretch.word, stretch.bits, |alike, live| {
+            spots.part(stretch.word, stretch.bits, |alike, live| {
                 let spreading = stretch.zone.index() * numbers + live as usize;
                 let (score, bits) = class.scores(stretch.word).best(alike);
                 self.spread[spreading].fits = true;
@@ -165,14 +171,10 @@ impl Placing {
     }
 
     /// Soft default spread: fewer pods of the app on the host and in the zone are better; each count weighs by the
-    /// logarithm of how many domains there are. An app with constraints of its own, or none by wish, has no default ones.
+    /// logarithm of how many domains there are.
     /// Source: `podtopologyspread/scoring.go`.
-    fn score_spread(&mut self, wish: Wish<'_>, feasible: usize) {
-        match wish.app.spread {
-            Spread::None | Spread::Hosts(_) | Spread::Zones(_) => return,
-            Spread::Default | Spread::OnePerHost | Spread::Together => {}
-        }
-        let numbers = wish.spots.numbers();
+    fn score_spread(&mut self, spots: &Spots, feasible: usize) {
+        let numbers = spots.numbers();
         let zones = self.spread.chunks(numbers).filter(|zone| zone.iter().any(|place| place.fits)).count();
         let host_weight = libm::log(feasible as f64 + 2.0);
         let zone_weight = libm::log(zones as f64 + 2.0);
@@ -180,7 +182,7 @@ impl Placing {
         for (at, place) in self.spread.iter_mut().enumerate().filter(|(_, place)| place.fits) {
             let cost = (at % numbers) as f64 * host_weight
                 + f64::from(HOST_SKEW - 1)
-                + f64::from(wish.spots.in_zone(ZoneId::from_index(at / numbers))) * zone_weight
+                + f64::from(spots.in_zone(ZoneId::from_index(at / numbers))) * zone_weight
                 + f64::from(ZONE_SKEW - 1);
             place.cost = libm::floor(cost + 0.5);
             (least, most) = (least.min(place.cost), most.max(place.cost));

@@ -1,24 +1,14 @@
 //! A node as the scheduler sees it: what its machine offers, and what is requested of it.
 
 use super::unschedulable::Filter;
-use crate::world::ids::{PoolId, ZoneId};
-use crate::world::spec::AppSpec;
+use crate::world::ids::{AppId, ZoneId};
+use crate::world::spec::{AppSpec, Capacity, Layout, Site, Spec};
 
-/// A machine and what it offers.
+/// A node's identity and allocatable resources, which never change.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Machine {
-    /// `None`: a master.
-    pub(super) pool: Option<PoolId>,
-    pub(super) zone: ZoneId,
-    /// Millicores.
-    pub(super) cpu: u32,
-    /// MiB.
-    pub(super) memory: u32,
-    pub(super) max_pods: u32,
-    /// A master whose Node object stands beside the others: a managed control plane shows none.
-    pub(super) is_seen_master: bool,
-    /// Whether apps without a pool of their own may run here.
-    pub(super) runs_apps: bool,
+    pub(super) site: Site,
+    pub(super) capacity: Capacity,
 }
 
 /// What is requested of a node, and its Node object as heard.
@@ -42,23 +32,27 @@ impl Record {
     }
 }
 
-/// Whether the machine is of a pool of the app's, or one for all.
-pub(super) fn suits_pool(app: &AppSpec, machine: &Machine) -> bool {
-    app.suits(machine.pool, machine.runs_apps)
+/// The filter by which a node's cordon, taints or labels exclude a workload's pods.
+#[inline]
+pub(super) fn excludes(spec: &Spec, layout: &Layout, app: AppId, record: &Record, machine: &Machine) -> Option<Filter> {
+    if record.cordoned && !layout.app(app).tolerates_cordon {
+        return Some(Filter::Cordoned);
+    }
+    let access = layout.access(spec, app, machine.site);
+    if !access.tolerated || record.tainted && !layout.app(app).tolerates_not_ready {
+        return Some(Filter::Tainted);
+    }
+    (!access.selected).then_some(Filter::Pool)
 }
 
-/// Whether a node has enough of everything.
-pub(super) fn has_room(app: &AppSpec, record: &Record, machine: &Machine) -> bool {
-    short_of(app, record, machine).is_none()
-}
-
-/// What a node has too little of.
+/// The resource that a node has too little of. A pod that requests none of a resource fits on an overcommitted node.
+/// Source: `noderesources/fit.go`, `fitsRequest`.
 pub(super) fn short_of(app: &AppSpec, record: &Record, machine: &Machine) -> Option<Filter> {
-    if record.cpu + app.cpu > machine.cpu {
+    if app.cpu > 0 && record.cpu + app.cpu > machine.capacity.cpu {
         Some(Filter::Cpu)
-    } else if record.memory + app.memory > machine.memory {
+    } else if app.memory > 0 && record.memory + app.memory > machine.capacity.memory {
         Some(Filter::Memory)
-    } else if record.pods >= machine.max_pods {
+    } else if record.pods >= machine.capacity.pods {
         Some(Filter::Pods)
     } else {
         None

@@ -15,8 +15,6 @@ pub(super) struct Spots {
     marks: Vec<[u64; 2]>,
     /// The nodes whose mark lies beyond, in order.
     several: Vec<(NodeId, (u32, u32))>,
-    /// Pods on all nodes.
-    total: u32,
     /// By zone: those not terminating.
     in_zone: Vec<u32>,
     /// The most that ever stood on one node.
@@ -24,10 +22,6 @@ pub(super) struct Spots {
 }
 
 impl Spots {
-    /// Whether no pod stands anywhere.
-    pub(super) fn is_empty(&self) -> bool {
-        self.total == 0
-    }
     /// The pods on a node: all of them, and those not terminating.
     #[inline]
     pub(super) fn on(&self, node: NodeId) -> (u32, u32) {
@@ -101,7 +95,6 @@ impl Spots {
         }
         let in_zone = grown(&mut self.in_zone, zone.index());
         *in_zone = in_zone.saturating_add_signed(live);
-        self.total = self.total.saturating_add_signed(total);
         self.most = self.most.max(here.0);
     }
 
@@ -137,7 +130,7 @@ mod tests {
         spots.leaves(here, false);
         spots.leaves(here, true);
         spots.leaves(there, false);
-        assert!(spots.is_empty() && spots.in_zone(ZoneId(1)) == 0 && spots.on(here.0) == (0, 0));
+        assert!(spots.in_zone(ZoneId(1)) == 0 && spots.on(here.0) == (0, 0));
         assert_eq!(spots.numbers(), 3);
     }
 }

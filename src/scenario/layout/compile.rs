@@ -1,0 +1,265 @@
+//! Resolves names, labels and selectors, so that the simulated scheduler works on small integers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::nodes::{GroupKeys, Labels, NodeKeys};
+use super::pods::{PodKeys, TermKeys};
+use crate::base::Id;
+use crate::config::selector::{HOSTNAME, NODE_NAME, Selector, ZONE};
+use crate::config::taint::{CONTROL_PLANE, Taint, Toleration};
+use crate::config::{Diagnostics, Problem, code};
+use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
+use crate::world::spec::{
+    Access, AffinityTerm, AppLayout, Capacity, GroupLayout, Health, InitialNode, InitialPod, Layout, NodeProfile,
+    PodRules, Quota, Spec, SpreadConstraint, TopologyKey,
+};
+
+/// The keys that make up a layout, from all over the scenario.
+pub(in crate::scenario) struct LayoutKeys<'k> {
+    pub(in crate::scenario) control_plane: &'k GroupKeys,
+    pub(in crate::scenario) hides_control_plane: bool,
+    pub(in crate::scenario) pools: Vec<&'k GroupKeys>,
+    pub(in crate::scenario) apps: Vec<&'k PodKeys>,
+    pub(in crate::scenario) quotas: Vec<Quota>,
+    pub(in crate::scenario) allows_pending: bool,
+}
+
+impl LayoutKeys<'_> {
+    /// The control plane first, then the pools: the order of node ids.
+    fn groups(&self) -> impl Iterator<Item = (Option<PoolId>, &GroupKeys)> {
+        let pools = self.pools.iter().enumerate().map(|(index, keys)| (Some(PoolId::from_index(index)), *keys));
+        std::iter::once((None, self.control_plane)).chain(pools)
+    }
+}
+
+/// Builds the layout, and updates the values of `spec` that depend on it.
+pub(in crate::scenario) fn compile(keys: LayoutKeys<'_>, spec: &mut Spec, problems: &Diagnostics) -> Layout {
+    let mut layout = Layout::default();
+    let is_given =
+        keys.groups().any(|(_, group)| !group.lines.is_empty()) || keys.apps.iter().any(|app| !app.lines.is_empty());
+    if is_given {
+        let mut compiler = Compiler::new(&keys, spec, problems);
+        let mut groups = keys.groups().map(|(pool, group)| compiler.group(pool, group)).collect::<Vec<_>>().into_iter();
+        layout.control_plane = groups.next().unwrap_or_default();
+        layout.pools = groups.collect();
+        layout.apps = compiler.apps(&keys.apps);
+    }
+    layout.control_plane.hidden = keys.hides_control_plane;
+    (layout.quotas, layout.allows_pending) = (keys.quotas, keys.allows_pending);
+    if is_given || keys.hides_control_plane {
+        update(spec, &layout);
+    }
+    layout
+}
+
+fn update(spec: &mut Spec, layout: &Layout) {
+    let groups = || std::iter::once(None).chain(spec.pools.ids().map(Some));
+    // Zone faults take the number of zones from the spec, and listed nodes can be in more zones than any one group.
+    let zones = layout.pools.iter().flat_map(|pool| &pool.nodes).map(|node| node.zone.0 + 1).max().unwrap_or(0);
+    let nodes_of = |app: AppId| {
+        let sites = groups().flat_map(|pool| layout.initial_sites(spec, pool));
+        (app, sites.filter(|site| layout.allows(spec, app, *site)).count() as u32)
+    };
+    let daemons: Vec<_> = spec.apps.ids().filter(|app| spec.apps[*app].is_daemon()).map(nodes_of).collect();
+    for (app, nodes) in daemons {
+        spec.apps[app].replicas = nodes;
+    }
+    spec.control_plane.zones = spec.control_plane.zones.max(zones);
+}
+
+/// A node selector and tolerations that one or more workloads share.
+type Class<'k> = (&'k [Selector], &'k [Toleration]);
+
+struct Compiler<'k> {
+    spec: &'k Spec,
+    problems: &'k Diagnostics,
+    /// Zone names in alphabetical order, which is the order of their ids.
+    zones: Vec<&'k str>,
+    /// Topology keys other than the host name, each with the domain numbers of the values seen so far.
+    topologies: Vec<(&'k str, BTreeMap<String, u32>)>,
+    classes: Vec<Class<'k>>,
+    nodes: BTreeMap<&'k str, NodeId>,
+    next_node: u32,
+}
+
+impl<'k> Compiler<'k> {
+    fn new(keys: &'k LayoutKeys<'k>, spec: &'k Spec, problems: &'k Diagnostics) -> Compiler<'k> {
+        let nodes = keys.groups().flat_map(|(_, group)| &group.nodes);
+        let zones: BTreeSet<&str> = nodes.filter_map(|node| node.zone.as_deref()).collect();
+        let topologies = keys.apps.iter().flat_map(|app| app.terms()).map(|term| term.topology.as_str());
+        let topologies: BTreeSet<&str> = topologies.filter(|key| *key != HOSTNAME).collect();
+        let classes: BTreeSet<Class<'k>> = keys.apps.iter().map(|app| class_of(app)).collect();
+        Compiler {
+            spec,
+            problems,
+            zones: zones.into_iter().collect(),
+            topologies: topologies.into_iter().map(|key| (key, BTreeMap::new())).collect(),
+            classes: classes.into_iter().collect(),
+            nodes: BTreeMap::new(),
+            next_node: 0,
+        }
+    }
+
+    fn group(&mut self, pool: Option<PoolId>, keys: &'k GroupKeys) -> GroupLayout {
+        let plane = &self.spec.control_plane;
+        let pool_spec = pool.map(|pool| &self.spec.pools[pool]);
+        let (count, zone_count) = pool_spec.map_or((plane.replicas, plane.zones), |pool| (pool.count, pool.zones));
+        if let Some(extra) = keys.nodes.get(count as usize) {
+            let message = format!("`nodes` lists {} nodes, but the group has only {count}", keys.nodes.len());
+            let help = "raise the group's node count, or remove entries from `nodes` and the pods that run on them";
+            self.problems.report(Problem::error(code::VALUE, message, extra.name.place).help(help));
+        }
+        let implied = (pool.is_none() && !plane.schedulable).then(|| Taint::new(CONTROL_PLANE, "NoSchedule"));
+        let taints = keys.taints.clone().unwrap_or_else(|| implied.into_iter().collect());
+        let (capacity, first_node) = (Capacity::of_group(self.spec, pool), self.next_node);
+        self.next_node = first_node.saturating_add(count);
+        let (mut nodes, mut labels) = (Vec::new(), Vec::new());
+        for (slot, node) in (0..count).zip(&keys.nodes) {
+            self.name_node(node, NodeId(first_node.saturating_add(slot)));
+            let named_zone = node.zone.as_ref().and_then(|zone| self.zones.binary_search(&zone.as_str()).ok());
+            let zone = named_zone.map_or(ZoneId(slot % zone_count.max(1)), ZoneId::from_index);
+            let own_labels = node_labels(keys, node);
+            let own_capacity = Capacity {
+                cpu: node.cpu.unwrap_or(capacity.cpu),
+                memory: node.memory.unwrap_or(capacity.memory),
+                pods: node.max_pods.unwrap_or(capacity.pods),
+            };
+            let profile = self.profile(&own_labels, &[&taints[..], &node.taints].concat(), own_capacity);
+            let (name, version, cordoned) = (node.name.name.clone(), node.version, node.cordoned);
+            nodes.push(InitialNode { name, zone, version, cordoned, profile });
+            labels.push((zone, own_labels));
+        }
+        let zones: BTreeSet<ZoneId> = match keys.nodes.iter().any(|node| node.zone.is_some()) {
+            true => nodes.iter().map(|node| node.zone).collect(),
+            false => (0..zone_count.max(1)).map(ZoneId).collect(),
+        };
+        let mut launched = |zone: ZoneId| {
+            let labels = self.new_node_labels(keys, zone, &labels);
+            (zone, self.profile(&labels, &taints, capacity))
+        };
+        GroupLayout { first_node, zones: zones.into_iter().map(&mut launched).collect(), nodes, hidden: false }
+    }
+
+    fn name_node(&mut self, node: &'k NodeKeys, id: NodeId) {
+        if self.nodes.insert(&node.name.name, id).is_some() {
+            let message = format!("two nodes are named `{}`", node.name.name);
+            self.problems.report(Problem::error(code::DUPLICATE, message, node.name.place));
+        }
+    }
+
+    /// A new node gets the labels that all listed nodes of its group and zone share, except for their names.
+    fn new_node_labels(&self, keys: &GroupKeys, zone: ZoneId, listed: &[(ZoneId, Labels)]) -> Labels {
+        let mut peers = listed.iter().filter(|(other, _)| *other == zone).map(|(_, labels)| labels);
+        let Some(mut shared) = peers.next().cloned() else {
+            let name = self.zones.get(zone.index()).map_or_else(|| format!("zone-{}", zone.0 + 1), ToString::to_string);
+            return std::iter::once((ZONE.to_owned(), name)).chain(keys.labels.clone()).collect();
+        };
+        peers.for_each(|labels| shared.retain(|key, value| labels.get(key) == Some(value)));
+        shared.retain(|key, _| key != HOSTNAME && key != NODE_NAME);
+        shared
+    }
+
+    fn profile(&mut self, labels: &Labels, taints: &[Taint], capacity: Capacity) -> NodeProfile {
+        let pairs: Vec<(&str, &str)> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+        let access = |(selectors, tolerations): &Class<'_>| Access {
+            selected: selectors.is_empty() || selectors.iter().any(|selector| selector.fits(&pairs)),
+            tolerated: taints.iter().all(|taint| taint.admits(tolerations)),
+        };
+        let domain = |(key, known): &mut (&str, BTreeMap<String, u32>)| {
+            let next = known.len() as u32;
+            labels.get(*key).map(|value| *known.entry(value.clone()).or_insert(next))
+        };
+        let domains = self.topologies.iter_mut().map(domain).collect();
+        NodeProfile { capacity, domains, access: self.classes.iter().map(access).collect() }
+    }
+
+    fn apps(&self, keys: &[&'k PodKeys]) -> Vec<AppLayout> {
+        let names = self.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect();
+        let mut apps: Vec<AppLayout> =
+            self.spec.apps.ids().zip(keys).map(|(id, app)| self.app(id, app, &names)).collect();
+        let mut by_port: BTreeMap<&str, Vec<AppId>> = BTreeMap::new();
+        for (id, app) in self.spec.apps.ids().zip(keys) {
+            app.host_ports.iter().for_each(|port| by_port.entry(port).or_default().push(id));
+        }
+        let declared: Vec<PodRules> = apps.iter().map(|app| app.rules.clone()).collect();
+        for (id, rules) in self.spec.apps.ids().zip(declared) {
+            let users = keys[id.index()].host_ports.iter().flat_map(|port| &by_port[port.as_str()]);
+            apps[id.index()].rules.port_conflicts = users.copied().collect::<BTreeSet<_>>().into_iter().collect();
+            for term in &rules.anti_affinity {
+                for other in term.apps.iter().filter(|other| **other != id) {
+                    apps[other.index()].rules.anti_affinity.push(AffinityTerm { apps: vec![id], key: term.key });
+                }
+            }
+            let counted = rules.affinity.iter().map(|term| &term.apps).chain(rules.spreads.iter().map(|it| &it.apps));
+            counted.flatten().for_each(|other| apps[other.index()].is_awaited = true);
+        }
+        apps
+    }
+
+    fn app(&self, id: AppId, keys: &'k PodKeys, names: &BTreeMap<&str, AppId>) -> AppLayout {
+        let term = |term: &TermKeys| {
+            let apps = term.apps.iter().filter_map(|app| app.resolve(names, "workload", self.problems));
+            let label = self.topologies.iter().position(|(key, _)| *key == term.topology);
+            let apps = apps.collect::<BTreeSet<_>>().into_iter().collect();
+            AffinityTerm { apps, key: label.map_or(TopologyKey::Host, TopologyKey::Label) }
+        };
+        let spreads = keys.spreads.iter().map(|spread| {
+            let AffinityTerm { apps, key } = term(&spread.term);
+            let (honors_taints, honors_affinity) = (spread.honors_taints, spread.honors_affinity);
+            let (max_skew, min_domains) = (spread.max_skew, spread.min_domains);
+            SpreadConstraint { apps, key, max_skew, min_domains, honors_taints, honors_affinity }
+        });
+        let terms: Vec<AffinityTerm> = keys.affinity.iter().map(term).collect();
+        let mut matching_all = terms.first().map_or_else(Vec::new, |term| term.apps.clone());
+        matching_all.retain(|app| terms.iter().all(|term| term.apps.contains(app)));
+        let rules = PodRules {
+            port_conflicts: Vec::new(),
+            spreads: spreads.collect(),
+            anti_affinity: keys.anti_affinity.iter().map(term).collect(),
+            affinity: terms.iter().map(|term| AffinityTerm { apps: matching_all.clone(), key: term.key }).collect(),
+        };
+        let tolerates = |key: &str, effect: &str| Taint::new(key, effect).admits(&keys.tolerations);
+        AppLayout {
+            class: self.classes.binary_search(&class_of(keys)).unwrap_or_default(),
+            tolerates_cordon: tolerates("node.kubernetes.io/unschedulable", "NoSchedule"),
+            tolerates_not_ready: tolerates("node.kubernetes.io/not-ready", "NoSchedule"),
+            tolerates_unreachable: tolerates("node.kubernetes.io/unreachable", "NoExecute"),
+            never_preempts: !keys.preempts,
+            rules,
+            is_awaited: false,
+            pods: self.initial_pods(id, keys),
+        }
+    }
+
+    fn initial_pods(&self, id: AppId, keys: &PodKeys) -> Vec<InitialPod> {
+        let app = &self.spec.apps[id];
+        if app.is_daemon() && !keys.pods.is_empty() {
+            let message = format!("DaemonSet `{}` cannot list `pods`: it has one on each node it may run on", app.name);
+            self.problems.report(Problem::error(code::VALUE, message, keys.pods_place));
+        } else if keys.pods.len() > app.replicas as usize {
+            let message = format!("`{}` lists more `pods` than `replicas`; the rest are not created", app.name);
+            self.problems.report(Problem::warning(code::VALUE, message, keys.pods_place));
+        }
+        let mut pods: Vec<InitialPod> = (keys.pods.iter().take(app.replicas as usize))
+            .map(|pod| {
+                let node = pod.node.as_ref().and_then(|node| node.resolve(&self.nodes, "node", self.problems));
+                InitialPod { node, health: pod.health, is_pending: pod.is_pending }
+            })
+            .collect();
+        if !app.is_stateful() {
+            pods.sort_by_key(|pod| pod.health == Health::Ready);
+        }
+        pods
+    }
+}
+
+fn class_of(app: &PodKeys) -> Class<'_> {
+    (&app.node_selector, &app.tolerations)
+}
+
+/// All labels of a listed node. Its own override its group's, and both override those that follow from name and zone.
+fn node_labels(group: &GroupKeys, node: &NodeKeys) -> Labels {
+    let names = [HOSTNAME, NODE_NAME].map(|key| (key.to_owned(), node.name.name.clone()));
+    let zone = node.zone.clone().map(|zone| (ZONE.to_owned(), zone));
+    names.into_iter().chain(zone).chain(group.labels.clone()).chain(node.labels.clone()).collect()
+}

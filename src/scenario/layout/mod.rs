@@ -1,0 +1,71 @@
+//! Node labels and taints, scheduling constraints, ResourceQuotas and the initial state of the cluster.
+//!
+//! [`nodes`] and [`pods`] read these keys from the tables that hold them. Once the whole scenario is read, [`compile`]
+//! resolves names and selectors into the [`Layout`](crate::world::spec::Layout) that the simulation uses.
+
+mod compile;
+mod nodes;
+mod pods;
+mod quota;
+pub(super) mod schema;
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+pub(super) use compile::{LayoutKeys, compile};
+pub(super) use nodes::GroupKeys;
+pub(super) use pods::PodKeys;
+pub(super) use quota::quotas;
+
+use crate::config::printed::printed_value;
+use crate::config::{Diagnostics, Item, Place, Problem, Reader, code, nearest};
+
+/// Reads optional keys and remembers the given ones for the resolved scenario.
+struct Keys<'r, 'a> {
+    reader: &'r mut Reader<'a>,
+    lines: Vec<String>,
+}
+
+impl<'a> Keys<'_, 'a> {
+    fn get(&mut self, key: &'static str) -> Item<'a> {
+        let item = self.reader.optional(key);
+        self.lines.extend(item.value().map(|value| format!("{key} = {}", printed_value(value))));
+        item
+    }
+}
+
+/// Parses a string, or each string of an array.
+fn parsed<T: FromStr<Err = String>>(item: &Item<'_>) -> Vec<T> {
+    let items = if item.is_string() { vec![item.clone()] } else { item.items() };
+    let parse = |item: &Item<'_>| {
+        item.string()?.parse().map_err(|why| item.error(code::VALUE, format!("`{}`: {why}", item.path()))).ok()
+    };
+    items.iter().filter_map(parse).collect()
+}
+
+/// The name of a workload or node, and where the scenario refers to it.
+#[derive(Clone, Debug)]
+struct Reference {
+    name: String,
+    place: Place,
+}
+
+impl Reference {
+    fn read(item: &Item<'_>) -> Option<Reference> {
+        Some(Reference { name: item.string()?.to_owned(), place: item.place() })
+    }
+
+    /// Looks the name up, and reports an error if there is no such `what`.
+    fn resolve<T: Copy>(&self, known: &BTreeMap<&str, T>, what: &str, problems: &Diagnostics) -> Option<T> {
+        let found = known.get(self.name.as_str()).copied();
+        if found.is_none() {
+            let help = nearest(&self.name, known.keys().copied()).map_or_else(
+                || format!("use the name of a {what} that this scenario defines"),
+                |meant| format!("did you mean `{meant}`?"),
+            );
+            let message = format!("unknown {what} `{}`", self.name);
+            problems.report(Problem::error(code::UNKNOWN_CHOICE, message, self.place).help(help));
+        }
+        found
+    }
+}

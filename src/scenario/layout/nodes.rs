@@ -1,0 +1,68 @@
+//! Reads `labels`, `taints` and `nodes` of a node pool or the control plane.
+
+use std::collections::BTreeMap;
+
+use super::{Keys, Reference, parsed};
+use crate::base::Version;
+use crate::config::taint::Taint;
+use crate::config::{Item, Reader, Resource};
+
+/// The largest allocatable resources of one node, as for a node pool: millicores, MiB and pods.
+pub(super) const CPU_MAX: u64 = 1_000_000;
+pub(super) const MEMORY_MAX: u64 = 100_000_000;
+pub(super) const PODS_MAX: u32 = 10_000;
+
+pub(super) type Labels = BTreeMap<String, String>;
+
+/// What a scenario says about the individual nodes of a group.
+#[derive(Clone, Debug)]
+pub(in crate::scenario) struct GroupKeys {
+    pub(super) labels: Labels,
+    /// `None` if the key is absent.
+    pub(super) taints: Option<Vec<Taint>>,
+    pub(super) nodes: Vec<NodeKeys>,
+    /// The given keys as lines of TOML.
+    pub(in crate::scenario) lines: Vec<String>,
+}
+
+/// One entry of `nodes`.
+#[derive(Clone, Debug)]
+pub(super) struct NodeKeys {
+    pub(super) name: Reference,
+    pub(super) zone: Option<String>,
+    pub(super) labels: Labels,
+    pub(super) taints: Vec<Taint>,
+    pub(super) cpu: Option<u32>,
+    pub(super) memory: Option<u32>,
+    pub(super) max_pods: Option<u32>,
+    pub(super) version: Option<Version>,
+    pub(super) cordoned: bool,
+}
+
+impl GroupKeys {
+    pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> GroupKeys {
+        let mut keys = Keys { reader, lines: Vec::new() };
+        let labels = labels(&keys.get("labels"));
+        let taints = Some(keys.get("taints")).filter(Item::is_given).map(|item| parsed(&item));
+        let nodes = keys.get("nodes").tables().into_iter().filter_map(node).collect();
+        GroupKeys { labels, taints, nodes, lines: keys.lines }
+    }
+}
+
+fn labels(item: &Item<'_>) -> Labels {
+    let entries = item.entries().into_iter();
+    entries.filter_map(|(key, value)| Some((key.name.clone(), value.string()?.to_owned()))).collect()
+}
+
+fn node(mut reader: Reader<'_>) -> Option<NodeKeys> {
+    let name = Reference::read(&reader.required("name"));
+    let zone = reader.optional("zone").string().map(str::to_owned);
+    let (labels, taints) = (labels(&reader.optional("labels")), parsed(&reader.optional("taints")));
+    let cpu = reader.optional("cpu").resource(Resource::Cpu, 0..=CPU_MAX, 0).map(|cpu| cpu as u32);
+    let memory = reader.optional("memory").resource(Resource::Memory, 0..=MEMORY_MAX, 0).map(|memory| memory as u32);
+    let max_pods = reader.optional("max_pods").u32(0..=PODS_MAX);
+    let version = reader.optional("version").version();
+    let cordoned = reader.optional("cordoned").bool().unwrap_or(false);
+    reader.finish();
+    Some(NodeKeys { name: name?, zone, labels, taints, cpu, memory, max_pods, version, cordoned })
+}

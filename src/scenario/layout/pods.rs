@@ -1,0 +1,128 @@
+//! Reads a workload's scheduling constraints and initial pods.
+
+use super::{Keys, Reference, parsed};
+use crate::config::selector::Selector;
+use crate::config::taint::Toleration;
+use crate::config::{Item, Place, Reader, code};
+use crate::world::spec::Health;
+
+/// The values of a pod's `state`. `None` is a pod that is not scheduled.
+pub(super) const STATES: [(&str, Option<Health>); 4] = [
+    ("ready", Some(Health::Ready)),
+    ("unready", Some(Health::Unready)),
+    ("not-starting", Some(Health::NotStarting)),
+    ("pending", None),
+];
+
+/// The values of `node_taints_policy` and `node_affinity_policy`.
+pub(super) const POLICIES: [(&str, bool); 2] = [("Honor", true), ("Ignore", false)];
+
+/// What a scenario says about where a workload's pods may run and where they run now.
+#[derive(Clone, Debug)]
+pub(in crate::scenario) struct PodKeys {
+    /// A node must match one of these, if there are any.
+    pub(super) node_selector: Vec<Selector>,
+    pub(super) tolerations: Vec<Toleration>,
+    pub(super) host_ports: Vec<String>,
+    pub(super) preempts: bool,
+    pub(super) affinity: Vec<TermKeys>,
+    pub(super) anti_affinity: Vec<TermKeys>,
+    pub(super) spreads: Vec<SpreadKeys>,
+    pub(super) pods: Vec<InitialPodKeys>,
+    pub(super) pods_place: Place,
+    /// The given keys as lines of TOML.
+    pub(in crate::scenario) lines: Vec<String>,
+}
+
+/// The workloads that a rule counts, and its topology key.
+#[derive(Clone, Debug)]
+pub(super) struct TermKeys {
+    pub(super) apps: Vec<Reference>,
+    pub(super) topology: String,
+}
+
+/// One entry of `topology_spread`.
+#[derive(Clone, Debug)]
+pub(super) struct SpreadKeys {
+    pub(super) term: TermKeys,
+    pub(super) max_skew: u32,
+    pub(super) min_domains: u32,
+    pub(super) honors_taints: bool,
+    pub(super) honors_affinity: bool,
+}
+
+/// One entry of `pods`.
+#[derive(Clone, Debug)]
+pub(super) struct InitialPodKeys {
+    pub(super) node: Option<Reference>,
+    pub(super) health: Health,
+    pub(super) is_pending: bool,
+}
+
+impl PodKeys {
+    pub(in crate::scenario) fn read(reader: &mut Reader<'_>) -> PodKeys {
+        let mut keys = Keys { reader, lines: Vec::new() };
+        let terms = |item: Item<'_>| item.tables().into_iter().map(whole_term).collect();
+        let pods = keys.get("pods");
+        PodKeys {
+            node_selector: parsed(&keys.get("node_selector")),
+            tolerations: parsed(&keys.get("tolerations")),
+            host_ports: keys.get("host_ports").items().iter().filter_map(Item::string).map(str::to_owned).collect(),
+            preempts: keys.get("preempts").bool().unwrap_or(true),
+            affinity: terms(keys.get("pod_affinity")),
+            anti_affinity: terms(keys.get("pod_anti_affinity")),
+            spreads: keys.get("topology_spread").tables().into_iter().map(spread).collect(),
+            pods: pods.items().iter().filter_map(pod).collect(),
+            pods_place: pods.place(),
+            lines: keys.lines,
+        }
+    }
+
+    /// Every rule about other pods.
+    pub(super) fn terms(&self) -> impl Iterator<Item = &TermKeys> {
+        self.affinity.iter().chain(&self.anti_affinity).chain(self.spreads.iter().map(|spread| &spread.term))
+    }
+}
+
+fn term(reader: &mut Reader<'_>) -> TermKeys {
+    let apps = reader.required("apps").items().iter().filter_map(Reference::read).collect();
+    TermKeys { apps, topology: reader.required("topology").string().unwrap_or_default().to_owned() }
+}
+
+fn whole_term(mut reader: Reader<'_>) -> TermKeys {
+    let term = term(&mut reader);
+    reader.finish();
+    term
+}
+
+/// The defaults are those of kubernetes `core/v1`, `TopologySpreadConstraint`.
+fn spread(mut reader: Reader<'_>) -> SpreadKeys {
+    let spread = SpreadKeys {
+        term: term(&mut reader),
+        max_skew: reader.optional("max_skew").u32(1..=u32::MAX).unwrap_or(1),
+        min_domains: reader.optional("min_domains").u32(1..=u32::MAX).unwrap_or(1),
+        honors_taints: reader.optional("node_taints_policy").choice(&POLICIES).unwrap_or(false),
+        honors_affinity: reader.optional("node_affinity_policy").choice(&POLICIES).unwrap_or(true),
+    };
+    reader.finish();
+    spread
+}
+
+/// A node's name, which stands for a Ready pod there, or a table with `node` and `state`.
+fn pod(item: &Item<'_>) -> Option<InitialPodKeys> {
+    if item.is_string() {
+        return Some(InitialPodKeys { node: Reference::read(item), health: Health::Ready, is_pending: false });
+    }
+    let mut reader = item.table()?;
+    let state = reader.optional("state").choice(&STATES).unwrap_or(Some(Health::Ready));
+    let node = reader.optional("node");
+    if state.is_none() && node.is_given() {
+        node.error(code::VALUE, "a pod with `state = \"pending\"` is not scheduled, so it cannot have a `node`");
+    }
+    reader.finish();
+    Some(InitialPodKeys {
+        node: Reference::read(&node),
+        health: state.unwrap_or(Health::Ready),
+        is_pending: state.is_none(),
+    })
+}

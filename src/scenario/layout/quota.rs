@@ -1,0 +1,32 @@
+//! Reads `[[resource_quota]]`.
+
+use std::collections::BTreeMap;
+
+use super::Reference;
+use crate::config::Item;
+use crate::config::printed::printed_value;
+use crate::scenario::lower::Lower;
+use crate::world::ids::AppId;
+use crate::world::spec::{Quota, Spec};
+
+/// Reads every table. Each is one hard limit, in any unit, with what one pod of each workload uses of it.
+pub(in crate::scenario) fn quotas(lower: &mut Lower<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Quota> {
+    let mut quotas = Vec::new();
+    let apps: BTreeMap<&str, AppId> = spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect();
+    for mut reader in item.tables() {
+        lower.page.header("[[resource_quota]]");
+        let [name, hard, per_pod] = ["name", "hard", "per_pod"].map(|key| {
+            let item = reader.required(key);
+            item.value().into_iter().for_each(|value| lower.page.line(&format!("{key} = {}", printed_value(value))));
+            item
+        });
+        reader.finish();
+        let per_pod = per_pod.entries().into_iter().filter_map(|(key, amount)| {
+            let app = Reference { name: key.name.clone(), place: key.place }.resolve(&apps, "workload", lower.problems);
+            app.zip(amount.u64(0..=u64::MAX))
+        });
+        let (name, hard) = (name.string().unwrap_or_default().to_owned(), hard.u64(0..=u64::MAX).unwrap_or(0));
+        quotas.push(Quota { name, hard, per_pod: per_pod.collect() });
+    }
+    quotas
+}

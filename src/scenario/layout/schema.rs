@@ -1,0 +1,117 @@
+//! The JSON Schema of the layout's keys.
+
+use serde_json::{Value as Json, json};
+
+use super::nodes::{CPU_MAX, MEMORY_MAX, PODS_MAX};
+use super::pods::{POLICIES, STATES};
+use crate::scenario::schema::{VERSION, closed};
+
+fn strings(description: &str) -> Json {
+    json!({ "type": ["string", "array"], "items": { "type": "string" }, "description": description })
+}
+
+fn array(items: &Json, description: &str) -> Json {
+    json!({ "type": "array", "items": items, "description": description })
+}
+
+fn labels(description: &str) -> Json {
+    json!({ "type": "object", "additionalProperties": { "type": "string" }, "description": description })
+}
+
+/// The keys of a node pool and of the control plane.
+pub(in crate::scenario) fn group() -> Vec<(&'static str, Json)> {
+    let quantity = |most: u64, description: &str| json!({ "type": ["number", "string"], "minimum": 0, "maximum": most, "description": description });
+    let node = json!({
+        "name": { "type": "string", "description": "The node's name, and its kubernetes.io/hostname label." },
+        "zone": { "type": "string", "description": "The node's topology.kubernetes.io/zone label." },
+        "labels": labels("Labels that the node has in addition to those of its group."),
+        "taints": strings("Taints that the node has in addition to those of its group."),
+        "cpu": quantity(CPU_MAX, "The node's allocatable CPU, if it differs from its group's."),
+        "memory": quantity(MEMORY_MAX, "The node's allocatable memory, if it differs from its group's."),
+        "max_pods": {
+            "type": "integer", "minimum": 0, "maximum": PODS_MAX,
+            "description": "The node's pod limit, if it differs from its group's.",
+        },
+        "version": {
+            "type": "string", "pattern": VERSION,
+            "description": "The node's kubelet version, if it differs from cluster.version.from.",
+        },
+        "cordoned": { "type": "boolean", "default": false, "description": "Whether the node starts out cordoned." },
+    });
+    let nodes = "The nodes that exist before the upgrade. If they name their zones, new nodes launch in those zones, \
+                 with the labels that the listed nodes of that zone share.";
+    vec![
+        ("labels", labels("Labels of every node in the group.")),
+        ("taints", strings("Taints of every node in the group, each written as key=value:Effect.")),
+        ("nodes", array(&closed(node, &["name"]), nodes)),
+    ]
+}
+
+/// The keys of a workload.
+pub(in crate::scenario) fn app() -> Vec<(&'static str, Json)> {
+    let name = json!({ "type": "string" });
+    let apps = array(&name, "The workloads whose pods the rule counts.");
+    let topology = json!({ "type": "string", "description": "The node label that defines the domains (topologyKey)." });
+    let term = closed(json!({ "apps": apps, "topology": topology }), &["apps", "topology"]);
+    let count =
+        |description: &str| json!({ "type": "integer", "minimum": 1, "default": 1, "description": description });
+    let policy = |default: &str, description: &str| json!({ "enum": POLICIES.map(|(name, _)| name), "default": default, "description": description });
+    let spread = json!({
+        "apps": apps,
+        "topology": topology,
+        "max_skew": count("The largest allowed difference in pod count between domains (maxSkew)."),
+        "min_domains": count("With fewer domains than this, the smallest domain counts as empty (minDomains)."),
+        "node_taints_policy": policy("Ignore", "With Honor, nodes with an untolerated taint are not counted."),
+        "node_affinity_policy": policy("Honor", "With Honor, nodes that node_selector excludes are not counted."),
+    });
+    let state = "The pod's state: unready is Running but never Ready, not-starting is scheduled but never Running, and \
+                 pending is not scheduled. The replacement of an unready or not-starting pod is in the same state. \
+                 A pending pod that the simulated scheduler could place is treated as not-starting.";
+    let pod = json!({
+        "node": { "type": "string", "description": "The pod's node. If omitted, the scheduler chooses one." },
+        "state": { "enum": STATES.map(|(name, _)| name), "default": "ready", "description": state },
+    });
+    let pod = json!({ "type": ["string", "object"], "properties": pod, "additionalProperties": false });
+    let selector = "Label selectors in kubectl syntax, such as \"disk=ssd,arch in (amd64,arm64)\". A node must match \
+                    one of them (nodeSelector and required node affinity).";
+    let tolerations = "Taints that the pods tolerate, each written as key=value:Effect. Omit the value or the effect to \
+                       match any; \"*\" tolerates every taint.";
+    let ports = "Host ports of the pods, such as \"80/TCP\". Two pods with the same entry cannot share a node.";
+    let preempts = "Whether a Pending pod may preempt pods of lower priority. False is preemptionPolicy: Never.";
+    let pods = "The pods that exist before the upgrade, by ordinal for a StatefulSet. A node name stands for a Ready pod \
+                on that node. The scheduler places any remaining replicas.";
+    vec![
+        ("node_selector", strings(selector)),
+        ("tolerations", strings(tolerations)),
+        ("host_ports", array(&name, ports)),
+        ("preempts", json!({ "type": "boolean", "default": true, "description": preempts })),
+        ("pod_affinity", array(&term, "Required pod affinity: the pod needs a domain that has a matching pod.")),
+        ("pod_anti_affinity", array(&term, "Required pod anti-affinity: matching pods cannot share the pod's domain.")),
+        (
+            "topology_spread",
+            array(&closed(spread, &["apps", "topology"]), "Topology spread constraints with DoNotSchedule."),
+        ),
+        ("pods", array(&pod, pods)),
+    ]
+}
+
+/// `cluster.allow_pending_pods`.
+pub(in crate::scenario) fn allow_pending_pods() -> Json {
+    let description = "Whether a pod that fits on no node before the upgrade starts out Pending. Otherwise the scenario \
+                       is rejected.";
+    json!({ "type": "boolean", "default": false, "description": description })
+}
+
+/// `[[resource_quota]]`.
+pub(in crate::scenario) fn quotas() -> Json {
+    let quota = json!({
+        "name": { "type": "string", "description": "The ResourceQuota and the resource, for messages." },
+        "hard": { "type": "integer", "minimum": 0, "description": "The quota's hard limit, in any unit." },
+        "per_pod": {
+            "type": "object", "additionalProperties": { "type": "integer", "minimum": 0 },
+            "description": "How much of the quota one pod of each workload uses, in the unit of hard.",
+        },
+    });
+    let description = "Hard limits of ResourceQuotas. The API server rejects a new pod that would exceed one.";
+    array(&closed(quota, &["name", "hard", "per_pod"]), description)
+}

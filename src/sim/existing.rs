@@ -1,0 +1,48 @@
+//! Describes the problems that a cluster has before the upgrade starts.
+
+use crate::world::cluster::World;
+use crate::world::ids::{AppId, PodId};
+use crate::world::store::Store;
+
+/// The number of a workload's pods that are Ready now.
+pub(super) fn ready_pods(store: &Store, app: AppId) -> u32 {
+    store.pods_of(app).iter().filter(|pod| store.pods().now(**pod).ready).count() as u32
+}
+
+/// One sentence for each problem of a world at time zero.
+pub(super) fn problems(world: &World) -> Vec<String> {
+    let (store, spec) = (world.store(), world.spec());
+    let mut problems = Vec::new();
+    for (node, instance) in world.cloud().instances().entries() {
+        if store.nodes().now(node).unschedulable {
+            problems.push(format!("node {} is cordoned", instance.label));
+        }
+        if instance.version.minor != spec.control_plane.from.minor {
+            let (label, own, cluster) = (&instance.label, instance.version, spec.control_plane.from);
+            problems.push(format!("node {label} runs kubelet {own}, while the control plane runs {cluster}"));
+        }
+    }
+    for (app, workload) in spec.apps.entries() {
+        let (pods, name, wanted) = (store.pods_of(app), &workload.name, workload.replicas as usize);
+        let pending = pods.iter().filter(|pod: &&PodId| store.pods().now(**pod).node.is_none()).count();
+        let unready = pods.len() - pending - ready_pods(store, app) as usize;
+        let are = |count: usize| if count == 1 { "is" } else { "are" };
+        if pending > 0 {
+            problems.push(format!("{pending} of {wanted} pods of {name} {} Pending", are(pending)));
+        }
+        if unready > 0 {
+            let consequence = "replacements are assumed not to become Ready either";
+            problems.push(format!("{unready} of {wanted} pods of {name} {} not Ready; {consequence}", are(unready)));
+        }
+        problems.extend(over_quota(world, app));
+    }
+    problems
+}
+
+/// Names the ResourceQuota that prevents a workload from creating its missing pods, if there is one.
+pub(super) fn over_quota(world: &World, app: AppId) -> Option<String> {
+    let (store, name) = (world.store(), &world.spec().apps[app].name);
+    let is_short = store.pods_of(app).len() < store.deployments().now(app).replicas as usize;
+    let quota = store.exceeded_quota(app).filter(|_| is_short)?;
+    Some(format!("ResourceQuota {} rejects new pods of {name}", quota.name))
+}

@@ -1,0 +1,242 @@
+//! Individual nodes, scheduling constraints and the initial state of a cluster.
+//!
+//! These belong with [`Spec`], but that struct is public field by field and cannot grow. The default layout describes a
+//! healthy cluster whose nodes differ only by node pool and zone. Labels, selectors and taints are compiled away when
+//! the scenario is read, so the simulation compares no strings.
+
+use super::{AppSpec, MASTER_MAX_PODS, PodRules, Spec, WorkloadKind};
+use crate::base::{Id, Version};
+use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
+
+/// Individual nodes, scheduling constraints and the initial state of a cluster.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Layout {
+    pub(crate) control_plane: GroupLayout,
+    /// By node pool. Empty in the default layout.
+    pub(crate) pools: Vec<GroupLayout>,
+    /// By workload. Empty in the default layout.
+    pub(crate) apps: Vec<AppLayout>,
+    pub(crate) quotas: Vec<Quota>,
+    /// Whether a pod that fits on no node at the start stays Pending. Otherwise the scenario is rejected.
+    pub(crate) allows_pending: bool,
+}
+
+/// The nodes of one node pool, or of the control plane.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GroupLayout {
+    /// The id of the group's first node. The other initial nodes follow it.
+    pub(crate) first_node: u32,
+    /// The initial nodes that the scenario lists. There may be fewer than the group's count.
+    pub(crate) nodes: Vec<InitialNode>,
+    /// The group's zones, each with the profile of a new node in that zone.
+    pub(crate) zones: Vec<(ZoneId, NodeProfile)>,
+    /// Whether the group has no Node objects in the real cluster, so that the scheduler must ignore it.
+    pub(crate) hidden: bool,
+}
+
+/// A node as it is before the upgrade.
+#[derive(Clone, Debug)]
+pub(crate) struct InitialNode {
+    pub(crate) name: String,
+    pub(crate) zone: ZoneId,
+    /// The kubelet's version, if it is not the cluster's.
+    pub(crate) version: Option<Version>,
+    pub(crate) cordoned: bool,
+    pub(crate) profile: NodeProfile,
+}
+
+/// A node's capacity, labels and taints, compiled against the workloads' constraints.
+#[derive(Clone, Debug)]
+pub(crate) struct NodeProfile {
+    pub(crate) capacity: Capacity,
+    /// The node's domain for each [`TopologyKey::Label`](super::TopologyKey::Label), if it has that label.
+    pub(crate) domains: Vec<Option<u32>>,
+    /// By [`AppLayout::class`].
+    pub(crate) access: Vec<Access>,
+}
+
+/// A node's allocatable resources.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Capacity {
+    /// Millicores.
+    pub(crate) cpu: u32,
+    /// MiB.
+    pub(crate) memory: u32,
+    pub(crate) pods: u32,
+}
+
+/// Whether a workload's pods may run on a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Access {
+    /// The node matches the pods' node selector and required node affinity.
+    pub(crate) selected: bool,
+    /// The pods tolerate the node's taints.
+    pub(crate) tolerated: bool,
+}
+
+/// Identifies a node, or one that an autoscaler considers launching.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Site {
+    /// `None` for a node that does not exist yet.
+    pub(crate) node: Option<NodeId>,
+    /// `None` for the control plane.
+    pub(crate) pool: Option<PoolId>,
+    pub(crate) zone: ZoneId,
+}
+
+/// A workload's scheduling constraints and initial pods.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AppLayout {
+    /// Workloads with the same node selector and tolerations share a class.
+    pub(crate) class: usize,
+    /// The pods tolerate `node.kubernetes.io/unschedulable`, so they can be scheduled on a cordoned node.
+    pub(crate) tolerates_cordon: bool,
+    /// The pods tolerate `node.kubernetes.io/not-ready:NoSchedule`.
+    pub(crate) tolerates_not_ready: bool,
+    /// The pods tolerate `node.kubernetes.io/unreachable:NoExecute` indefinitely.
+    pub(crate) tolerates_unreachable: bool,
+    /// `preemptionPolicy: Never`.
+    pub(crate) never_preempts: bool,
+    pub(crate) rules: PodRules,
+    /// Some workload's affinity or topology spread counts these pods, so binding one may unblock a Pending pod.
+    pub(crate) is_awaited: bool,
+    /// The pods that exist at the start: by ordinal for a StatefulSet, otherwise the unhealthy ones first.
+    pub(crate) pods: Vec<InitialPod>,
+}
+
+/// A pod as it is before the upgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct InitialPod {
+    /// `None` leaves the choice to the scheduler.
+    pub(crate) node: Option<NodeId>,
+    pub(crate) health: Health,
+    /// The real scheduler found no node for it.
+    pub(crate) is_pending: bool,
+}
+
+/// How far a scheduled pod gets. The replacement of an unhealthy pod is assumed to get no further.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Health {
+    Ready,
+    /// Running but never Ready, as in CrashLoopBackOff. A PodDisruptionBudget can block its eviction.
+    Unready,
+    /// Stays in phase Pending, as in ImagePullBackOff. The Eviction API ignores PodDisruptionBudgets for it.
+    NotStarting,
+}
+
+/// One hard limit of a ResourceQuota.
+#[derive(Clone, Debug)]
+pub(crate) struct Quota {
+    pub(crate) name: String,
+    pub(crate) hard: u64,
+    /// What one pod of each workload uses, in the unit of `hard`.
+    pub(crate) per_pod: Vec<(AppId, u64)>,
+}
+
+static UNCONSTRAINED: AppLayout = AppLayout {
+    class: 0,
+    tolerates_cordon: false,
+    tolerates_not_ready: false,
+    tolerates_unreachable: false,
+    never_preempts: false,
+    rules: PodRules::NONE,
+    is_awaited: false,
+    pods: Vec::new(),
+};
+
+impl Layout {
+    pub(crate) fn app(&self, app: AppId) -> &AppLayout {
+        self.apps.get(app.index()).unwrap_or(&UNCONSTRAINED)
+    }
+
+    fn group(&self, pool: Option<PoolId>) -> Option<&GroupLayout> {
+        pool.map_or(Some(&self.control_plane), |pool| self.pools.get(pool.index()))
+    }
+
+    /// The listed node at this position of a group.
+    pub(crate) fn initial_node(&self, pool: Option<PoolId>, slot: u32) -> Option<&InitialNode> {
+        self.group(pool)?.nodes.get(slot as usize)
+    }
+
+    /// The zones in which a group launches nodes. There is at least one.
+    pub(crate) fn zones(&self, spec: &Spec, pool: Option<PoolId>) -> impl ExactSizeIterator<Item = ZoneId> + Clone {
+        let listed = self.group(pool).map_or(&[][..], |group| &group.zones);
+        let count = match listed.len() {
+            0 => pool.map_or(spec.control_plane.zones, |pool| spec.pools[pool].zones).max(1),
+            count => count as u32,
+        };
+        (0..count).map(move |index| listed.get(index as usize).map_or(ZoneId(index), |(zone, _)| *zone))
+    }
+
+    /// The zone of a new node at this position of a group. Positions take the group's zones in turn.
+    pub(crate) fn zone_of_slot(&self, spec: &Spec, pool: Option<PoolId>, slot: u32) -> ZoneId {
+        let mut zones = self.zones(spec, pool);
+        zones.nth(slot as usize % zones.len()).unwrap_or(ZoneId(0))
+    }
+
+    #[inline]
+    pub(super) fn profile(&self, site: Site) -> Option<&NodeProfile> {
+        let group = self.group(site.pool)?;
+        let listed = site.node.and_then(|node| group.nodes.get(node.0.checked_sub(group.first_node)? as usize));
+        let launched = || group.zones.iter().find(|(zone, _)| *zone == site.zone).map(|(_, profile)| profile);
+        listed.map(|node| &node.profile).or_else(launched)
+    }
+
+    pub(crate) fn capacity(&self, spec: &Spec, site: Site) -> Capacity {
+        self.profile(site).map_or_else(|| Capacity::of_group(spec, site.pool), |profile| profile.capacity)
+    }
+
+    /// Whether the scheduler sees a group. It does not see a managed control plane or a pool that only hosts clients.
+    pub(crate) fn is_visible(&self, spec: &Spec, pool: Option<PoolId>) -> bool {
+        match pool {
+            Some(pool) => spec.pools[pool].runs_apps || spec.pools[pool].upgrade,
+            None => spec.control_plane.schedulable || !(spec.control_plane.managed || self.control_plane.hidden),
+        }
+    }
+
+    /// Whether a workload's pods may run on a node, going by its labels and taints and the `pool` shorthand.
+    #[inline]
+    pub(crate) fn access(&self, spec: &Spec, app: AppId, site: Site) -> Access {
+        let workload: &AppSpec = &spec.apps[app];
+        let everywhere = workload.kind == WorkloadKind::DaemonSet { everywhere: true };
+        let open = site.pool.map_or_else(|| self.is_visible(spec, None), |pool| spec.pools[pool].runs_apps);
+        let untainted = site.pool.is_some() || spec.control_plane.schedulable;
+        let declared = self.profile(site).and_then(|profile| profile.access.get(self.app(app).class));
+        let declared = declared.copied().unwrap_or(Access { selected: true, tolerated: untainted });
+        // An invisible node has no real labels to select it by, but it needs its network plugin and kube-proxy.
+        let selected = declared.selected || everywhere && !self.is_visible(spec, site.pool);
+        Access { selected: selected && workload.suits(site.pool, open), tolerated: declared.tolerated || everywhere }
+    }
+
+    /// Whether a node's labels and taints allow a workload's pods.
+    pub(crate) fn allows(&self, spec: &Spec, app: AppId, site: Site) -> bool {
+        self.access(spec, app, site) == Access { selected: true, tolerated: true }
+    }
+
+    /// Every node of a group at the start of a run.
+    pub(crate) fn initial_sites(&self, spec: &Spec, pool: Option<PoolId>) -> impl Iterator<Item = Site> {
+        let count = pool.map_or(spec.control_plane.replicas, |pool| spec.pools[pool].count);
+        let first = self.group(pool).map_or(0, |group| group.first_node);
+        (0..count).map(move |slot| match self.initial_node(pool, slot) {
+            Some(node) => Site { node: Some(NodeId(first + slot)), pool, zone: node.zone },
+            None => Site { node: None, pool, zone: self.zone_of_slot(spec, pool, slot) },
+        })
+    }
+
+    /// Whether any present or future node of a group allows a workload's pods.
+    pub(crate) fn group_allows(&self, spec: &Spec, app: AppId, pool: Option<PoolId>) -> bool {
+        let listed = self.group(pool).map_or(0, |group| group.nodes.len());
+        let launched = self.zones(spec, pool).map(|zone| Site { node: None, pool, zone });
+        launched.chain(self.initial_sites(spec, pool).take(listed)).any(|site| self.allows(spec, app, site))
+    }
+}
+
+impl Capacity {
+    /// The capacity that the scenario gives for every node of a group.
+    pub(crate) fn of_group(spec: &Spec, pool: Option<PoolId>) -> Capacity {
+        match pool.map(|pool| &spec.pools[pool]) {
+            Some(pool) => Capacity { cpu: pool.cpu, memory: pool.memory, pods: pool.max_pods },
+            None => Capacity { cpu: spec.control_plane.cpu, memory: spec.control_plane.memory, pods: MASTER_MAX_PODS },
+        }
+    }
+}

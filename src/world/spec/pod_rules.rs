@@ -1,0 +1,243 @@
+//! Scheduling rules that depend on where other pods run: host ports, topology spread, pod affinity and anti-affinity.
+//!
+//! The scheduler and the autoscalers' bin packing both evaluate them here.
+//!
+//! Source: kubernetes `pkg/scheduler/framework/plugins`, the filters `nodeports`, `podtopologyspread` and
+//! `interpodaffinity`.
+
+use std::borrow::Cow;
+use std::ops::RangeInclusive;
+
+use super::{Layout, Site, Spec, Spread};
+use crate::world::ids::AppId;
+
+/// What divides nodes into topology domains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum TopologyKey {
+    /// Each node is a domain.
+    Host,
+    /// The simulated failure domain, which every node has.
+    Zone,
+    /// A node label, as an index into [`NodeProfile::domains`](super::NodeProfile::domains).
+    Label(usize),
+}
+
+/// A required pod affinity or anti-affinity term, with its label selector resolved to workloads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct AffinityTerm {
+    pub(crate) apps: Vec<AppId>,
+    pub(crate) key: TopologyKey,
+}
+
+/// A topology spread constraint with `whenUnsatisfiable: DoNotSchedule`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SpreadConstraint {
+    /// The workloads whose pods it counts.
+    pub(crate) apps: Vec<AppId>,
+    pub(crate) key: TopologyKey,
+    /// At least 1.
+    pub(crate) max_skew: u32,
+    /// With fewer domains than this, the smallest domain counts as empty.
+    pub(crate) min_domains: u32,
+    /// `nodeTaintsPolicy: Honor`.
+    pub(crate) honors_taints: bool,
+    /// `nodeAffinityPolicy: Honor`.
+    pub(crate) honors_affinity: bool,
+}
+
+/// One workload's rules.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PodRules {
+    /// The workloads that use one of its host ports.
+    pub(crate) port_conflicts: Vec<AppId>,
+    pub(crate) spreads: Vec<SpreadConstraint>,
+    /// Includes the reverse of other workloads' terms that select it, because anti-affinity is symmetric.
+    pub(crate) anti_affinity: Vec<AffinityTerm>,
+    /// A pod counts only if it matches every term, so all terms have the same `apps`.
+    pub(crate) affinity: Vec<AffinityTerm>,
+}
+
+impl PodRules {
+    pub(super) const NONE: PodRules =
+        PodRules { port_conflicts: Vec::new(), spreads: Vec::new(), anti_affinity: Vec::new(), affinity: Vec::new() };
+}
+
+impl Layout {
+    /// A workload's rules, including those that its `spread` and `host_port` shorthands stand for.
+    pub(crate) fn rules(&self, spec: &Spec, app: AppId) -> Cow<'_, PodRules> {
+        let (workload, mut rules) = (&spec.apps[app], Cow::Borrowed(&self.app(app).rules));
+        let same_host = || AffinityTerm { apps: vec![app], key: TopologyKey::Host };
+        let spread = |key, max_skew| SpreadConstraint {
+            apps: vec![app],
+            key,
+            max_skew,
+            min_domains: 1,
+            honors_taints: workload.spread_honours_taints,
+            honors_affinity: true,
+        };
+        match workload.spread {
+            Spread::Default | Spread::None => {}
+            Spread::Hosts(skew) => rules.to_mut().spreads.push(spread(TopologyKey::Host, skew)),
+            Spread::Zones(skew) => rules.to_mut().spreads.push(spread(TopologyKey::Zone, skew)),
+            Spread::OnePerHost => rules.to_mut().anti_affinity.push(same_host()),
+            Spread::Together => rules.to_mut().affinity.push(same_host()),
+        }
+        if workload.host_port && !rules.port_conflicts.contains(&app) {
+            rules.to_mut().port_conflicts.push(app);
+        }
+        rules
+    }
+
+    /// A node's domain, or `None` if the node lacks the label. Hosts have no domain number.
+    pub(crate) fn domain(&self, key: TopologyKey, site: Site) -> Option<usize> {
+        let domain = match key {
+            TopologyKey::Host => None,
+            TopologyKey::Zone => Some(site.zone.0),
+            TopologyKey::Label(label) => self.profile(site).and_then(|profile| profile.domains[label]),
+        };
+        domain.map(|domain| domain as usize)
+    }
+}
+
+/// The number of a workload's pods on one node.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PodCount {
+    pub(crate) all: u32,
+    /// Without terminating pods, which topology spread ignores.
+    pub(crate) live: u32,
+}
+
+/// A view of the nodes and the pods on them.
+pub(crate) trait Census {
+    /// How this view refers to a node.
+    type Host: Copy;
+    fn hosts(&self) -> impl Iterator<Item = Self::Host>;
+    fn site(&self, host: Self::Host) -> Site;
+    fn pods(&self, app: AppId, host: Self::Host) -> PodCount;
+}
+
+/// The kind of rule that rejects a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Conflict {
+    HostPort,
+    Spread,
+    AntiAffinity,
+    Affinity,
+}
+
+/// One rule, reduced to the number of matching pods that a node's domain may have.
+struct Check<'r> {
+    conflict: Conflict,
+    apps: &'r [AppId],
+    key: TopologyKey,
+    /// Matching pods by domain. `None` marks a domain without eligible nodes. Unused for [`TopologyKey::Host`].
+    counts: Vec<Option<u32>>,
+    allowed: RangeInclusive<u32>,
+}
+
+/// A workload's rules, prepared for one scheduling decision.
+pub(crate) struct PodFilter<'r, C> {
+    layout: &'r Layout,
+    census: C,
+    checks: Vec<Check<'r>>,
+}
+
+impl<'r, C: Census> PodFilter<'r, C> {
+    /// Counts the pods in each domain. Takes no time for a workload without rules.
+    pub(crate) fn new(spec: &Spec, layout: &'r Layout, app: AppId, rules: &'r PodRules, census: C) -> Self {
+        let mut filter = PodFilter { layout, census, checks: Vec::new() };
+        if !rules.port_conflicts.is_empty() {
+            filter.checks.push(filter.count(Conflict::HostPort, &rules.port_conflicts, TopologyKey::Host, |_| true));
+        }
+        for constraint in &rules.spreads {
+            filter.checks.push(filter.spread(spec, app, constraint, &rules.spreads));
+        }
+        for term in &rules.anti_affinity {
+            filter.checks.push(filter.count(Conflict::AntiAffinity, &term.apps, term.key, |_| true));
+        }
+        for term in &rules.affinity {
+            let check = filter.count(Conflict::Affinity, &term.apps, term.key, |_| true);
+            // The first pod of a group with affinity to itself may go anywhere.
+            let is_first = term.apps.contains(&app) && filter.census.hosts().all(|host| filter.on(&check, host) == 0);
+            filter.checks.push(Check { allowed: u32::from(!is_first)..=u32::MAX, ..check });
+        }
+        filter
+    }
+
+    /// Whether there is no rule to check.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.checks.is_empty()
+    }
+
+    /// The first rule that rejects this node.
+    pub(crate) fn conflict(&self, host: C::Host) -> Option<Conflict> {
+        let rejects = |check: &&Check<'_>| match self.in_domain(check, host) {
+            Some(count) => !check.allowed.contains(&count),
+            // A node without the topology label satisfies anti-affinity, but neither affinity nor topology spread.
+            None => check.conflict != Conflict::AntiAffinity,
+        };
+        self.checks.iter().find(rejects).map(|check| check.conflict)
+    }
+
+    fn in_domain(&self, check: &Check<'_>, host: C::Host) -> Option<u32> {
+        if check.key == TopologyKey::Host {
+            return Some(self.on(check, host));
+        }
+        let domain = self.layout.domain(check.key, self.census.site(host))?;
+        Some(check.counts.get(domain).copied().flatten().unwrap_or(0))
+    }
+
+    /// The pods on one node that a rule counts.
+    fn on(&self, check: &Check<'_>, host: C::Host) -> u32 {
+        let counted = |pods: PodCount| if check.conflict == Conflict::Spread { pods.live } else { pods.all };
+        check.apps.iter().map(|app| counted(self.census.pods(*app, host))).sum()
+    }
+
+    /// A check that allows no matching pod, with the pods of the eligible nodes counted by domain.
+    fn count(
+        &self,
+        conflict: Conflict,
+        apps: &'r [AppId],
+        key: TopologyKey,
+        is_eligible: impl Fn(Site) -> bool,
+    ) -> Check<'r> {
+        let mut check = Check { conflict, apps, key, counts: Vec::new(), allowed: 0..=0 };
+        if key == TopologyKey::Host {
+            return check;
+        }
+        for host in self.census.hosts() {
+            let site = self.census.site(host);
+            if let Some(domain) = self.layout.domain(key, site).filter(|_| is_eligible(site)) {
+                let pods = self.on(&check, host);
+                check.counts.resize(check.counts.len().max(domain + 1), None);
+                *check.counts[domain].get_or_insert(0) += pods;
+            }
+        }
+        check
+    }
+
+    /// Cordoned nodes are domains too. So are tainted ones, such as control-plane nodes, unless the constraint honors
+    /// taints. Source: `podtopologyspread/common.go`, `matchNodeInclusionPolicies` and `nodeLabelsMatchSpreadConstraints`.
+    fn spread(&self, spec: &Spec, app: AppId, constraint: &'r SpreadConstraint, all: &[SpreadConstraint]) -> Check<'r> {
+        let layout = self.layout;
+        let is_eligible = |site: Site| {
+            let access = layout.access(spec, app, site);
+            let has_label =
+                |other: &SpreadConstraint| other.key == TopologyKey::Host || layout.domain(other.key, site).is_some();
+            (access.selected || !constraint.honors_affinity && layout.is_visible(spec, site.pool))
+                && (access.tolerated || !constraint.honors_taints)
+                && all.iter().all(has_label)
+        };
+        let check = self.count(Conflict::Spread, &constraint.apps, constraint.key, is_eligible);
+        let smallest = |(domains, least): (u32, u32), pods: u32| (domains + 1, least.min(pods));
+        let (domains, least) = if constraint.key == TopologyKey::Host {
+            let hosts = self.census.hosts().filter(|host| is_eligible(self.census.site(*host)));
+            hosts.map(|host| self.on(&check, host)).fold((0, u32::MAX), smallest)
+        } else {
+            check.counts.iter().flatten().copied().fold((0, u32::MAX), smallest)
+        };
+        let least = if domains < constraint.min_domains { 0 } else { least };
+        let most = least.saturating_add(constraint.max_skew).saturating_sub(u32::from(constraint.apps.contains(&app)));
+        Check { allowed: 0..=most, ..check }
+    }
+}
