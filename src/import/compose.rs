@@ -1,9 +1,10 @@
 //! Objects to the tables of a scenario: the cluster, its pools, its apps and who upgrades it.
 
 use super::apps::{
-    App, Shape, balancers, budgets, calls, entries, mesh, operated, placement, pod, rollout, scaling, services, unsaid,
-    volumes, webhooks, workloads,
+    App, Shape, affinity, balancers, budgets, calls, entries, live, mesh, operated, placement, pod, quotas, rollout,
+    scaling, services, unsaid, volumes, webhooks, workloads,
 };
+use super::inventory::Inventory;
 use super::machines::{self, Cluster, Pool};
 use super::message::{Message, code};
 use super::node::At;
@@ -50,8 +51,12 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     let webhooks = webhooks::tables(objects, &apps, &services, &mut lost);
     let runs_on_masters = cluster.masters.as_ref().is_some_and(|masters| masters.schedulable.is_some());
     room::fill(&mut cluster.pools, &apps, runs_on_masters);
+    let inventory = Inventory::of(&cluster, &apps);
+    let quotas = quotas::tables(objects, &apps, &mut lost);
+    affinity::rows(&mut apps, objects, &inventory);
     for app in &mut apps {
-        placement::rows(app, &cluster.pools, runs_on_masters);
+        placement::rows(app, &inventory);
+        live::rows(app, &inventory, quotas.iter().any(|(namespace, _)| *namespace == app.object.namespace));
         manners(app);
         replicas(app);
     }
@@ -64,14 +69,14 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     }
     let workers = cluster.pools.iter().filter_map(|pool| Some(pool.count.as_ref()?.value)).sum::<u32>();
     let machines = workers + cluster.masters.as_ref().map_or(0, |masters| masters.count.value);
-    let mut tables = vec![plan::head(&cluster), whole(&cluster, plan, lost)];
-    tables.extend(cluster.pools.iter().map(|pool| pool_table(pool, !cluster.actors.is_empty())));
+    let mut tables = vec![plan::head(&cluster), whole(&cluster, plan, &inventory, lost)];
+    tables.extend(cluster.pools.iter().map(|pool| pool_table(pool, &inventory, !cluster.actors.is_empty())));
     tables.extend(needs_clients.then(clients));
     let count = apps.len();
     let workloads = apps.iter().filter_map(workload).collect();
     let places = apps.iter().map(|app| (app.name.clone(), place(app.object.at))).collect();
     tables.extend(apps.into_iter().map(|app| app.table));
-    tables.extend(budgets.into_iter().chain(webhooks));
+    tables.extend(budgets.into_iter().chain(quotas.into_iter().map(|(_, table)| table)).chain(webhooks));
     tables.append(&mut cluster.actors);
     tables.push(plan::strategy(&cluster, plan));
     Composed { tables, messages, apps: count, machines, workloads, places }
@@ -159,7 +164,7 @@ fn manners(app: &mut App<'_>) {
     }
 }
 
-fn whole(cluster: &Cluster, plan: &Plan<'_>, lost: Vec<Lost>) -> Table {
+fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, lost: Vec<Lost>) -> Table {
     let mut table = Table::new("[cluster]");
     plan::versions(&mut table, cluster, plan);
     match &cluster.masters {
@@ -186,12 +191,14 @@ fn whole(cluster: &Cluster, plan: &Plan<'_>, lost: Vec<Lost>) -> Table {
             "managed control plane (no control-plane nodes found in the input)",
         ),
     }
+    inventory.control_plane_rows(cluster, &mut table);
+    table.guessed("allow_pending_pods", true, "a pod that fits on no node stays Pending, as in Kubernetes");
     table.rows.extend(cluster.settings.iter().cloned());
     table.lost = lost;
     table
 }
 
-fn pool_table(pool: &Pool, scales: bool) -> Table {
+fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
     let mut table = Table::new("[[node_pool]]");
     table.row(
         "name",
@@ -214,13 +221,7 @@ fn pool_table(pool: &Pool, scales: bool) -> Table {
         table.taken("min_size", least, spot);
         table.taken("max_size", most, spot);
     }
-    if pool.is_tainted() {
-        table.row(
-            "runs_apps",
-            false,
-            pool.named.map_or_else(|| Origin::guess("the nodes in this pool are tainted"), Origin::Taken),
-        );
-    }
+    inventory.pool_rows(pool, &mut table);
     if let Some(spot) = pool.unbalanced {
         table.taken("in_load_balancer", false, spot);
     }

@@ -190,7 +190,7 @@ impl Kind {
             | Kind::Local => "read",
             Kind::Job => "read only if it has active pods",
             Kind::CronJob => "skipped: schedules are not simulated",
-            Kind::Quota => "skipped: quota limits are not simulated",
+            Kind::Quota => "limits on pods, CPU and memory of a namespace",
             Kind::Idle => "skipped: does not affect an upgrade",
             Kind::Unrendered => "not rendered: its objects are missing",
             Kind::Other => "unknown kind: an operator may run pods for it",

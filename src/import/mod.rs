@@ -27,6 +27,7 @@ mod apps;
 mod compose;
 mod doubts;
 mod inner_form;
+mod inventory;
 mod json;
 mod kinds;
 mod machine_size;

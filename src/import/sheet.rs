@@ -120,10 +120,14 @@ pub(super) fn seconds(count: u64) -> String {
     format!("\"{count}s\"")
 }
 
-/// Names in a list of TOML; one stands alone.
-pub(super) fn names(all: &[&str]) -> String {
-    match all {
-        [one] => quoted(one),
-        _ => format!("[{}]", all.iter().map(|name| quoted(name)).collect::<Vec<_>>().join(", ")),
+/// The longest array that is written on one line, in bytes.
+const INLINE_MAX: usize = 80;
+
+/// TOML values as an array: on one line if it is short, otherwise one value a line.
+pub(super) fn list(values: impl Iterator<Item = String>) -> String {
+    let values: Vec<String> = values.collect();
+    match values.join(", ") {
+        inline if inline.len() <= INLINE_MAX => format!("[{inline}]"),
+        _ => format!("[\n  {},\n]", values.join(",\n  ")),
     }
 }

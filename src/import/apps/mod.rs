@@ -1,14 +1,17 @@
 //! Workloads to apps: one file for each thing that an app's table says.
 
+pub(super) mod affinity;
 pub(super) mod balancers;
 pub(super) mod budgets;
 pub(super) mod calls;
 pub(super) mod entries;
 pub(super) mod hooks;
+pub(super) mod live;
 pub(super) mod mesh;
 pub(super) mod operated;
 pub(super) mod placement;
 pub(super) mod pod;
+pub(super) mod quotas;
 pub(super) mod rollout;
 pub(super) mod routers;
 pub(super) mod scaling;
@@ -61,6 +64,8 @@ pub(super) struct App<'a> {
     pub(super) replicas: Known<u32>,
     /// The PodDisruptionBudget that selects its pods and no others.
     pub(super) budget: Option<Object<'a>>,
+    /// Its Pod objects in the input, without terminating and finished ones.
+    pub(super) pods: Vec<Object<'a>>,
     pub(super) table: Table,
 }
 

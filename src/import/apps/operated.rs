@@ -60,6 +60,7 @@ pub(in crate::import) fn operated<'a>(objects: &[Object<'a>], apps: &[App<'a>]) 
             labels,
             replicas: count(object)?,
             budget: None,
+            pods: Vec::new(),
             table,
         })
     };

@@ -1,162 +1,102 @@
-//! Where pods may run: selectors, affinities and tolerations against the labels and taints of pools; and how they keep
-//! apart.
+//! Which nodes a workload's pods may run on: node selectors, required node affinity, `nodeName` and tolerations.
 
 use super::{App, Shape};
-use crate::import::machines::{Pool, Taint};
-use crate::import::node::{At, Spot};
-use crate::import::selector::Selector;
-use crate::import::sheet::names;
+use crate::config::selector::{NODE_NAME, Rule, Selector, Test};
+use crate::config::taint::{Taint, Toleration};
+use crate::import::inventory::Inventory;
+use crate::import::kinds::Kind;
+use crate::import::node::At;
+use crate::import::sheet::{list, quoted};
 
-/// Where and how far apart an app's pods run.
-pub(in crate::import) fn rows(app: &mut App<'_>, pools: &[Pool], masters_run_apps: bool) {
-    pool(app, pools, masters_run_apps);
-    if app.shape != Shape::DaemonSet {
-        spread(app);
+const NODE_TERMS: &str = "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
+
+/// Sets `node_selector`, `tolerations` and `preempts`.
+pub(in crate::import) fn rows(app: &mut App<'_>, inventory: &Inventory) {
+    // A live Pod has a `nodeName` because it is scheduled, not because it is pinned.
+    let pinned = app.pod.key("nodeName").filter(|at| app.object.kind != Kind::Pod && at.text() != Some(""));
+    let tolerations = tolerations(app, pinned.is_some());
+    node_selector(app, pinned, &tolerations, inventory);
+    let spot = pinned.or(app.pod.key("tolerations")).unwrap_or(app.pod).spot();
+    if app.table.has("addon") && tolerations.iter().any(|it| it.key.is_none()) {
+        app.table.taken("tolerate_all", true, spot);
+    } else if matter(&tolerations, app.shape, inventory) {
+        app.table.taken("tolerations", list(tolerations.iter().map(|it| quoted(&it.to_string()))), spot);
+    }
+    if let Some(at) = app.pod.key("preemptionPolicy").filter(|at| at.text() == Some("Never")) {
+        app.table.taken("preempts", false, at.spot());
     }
 }
 
-/// Labels that every node has, or that no pool differs by here.
+/// The alternatives of which a node must match one. Empty if every node matches.
+pub(in crate::import) fn node_terms(pod: At<'_>) -> Vec<Selector> {
+    let labels = Selector::plain(pod.key("nodeSelector"));
+    let term = |term: At<'_>| {
+        let mut selector = labels.clone();
+        selector.expressions(term.list("matchExpressions").chain(term.list("matchFields")));
+        selector
+    };
+    let mut terms: Vec<Selector> = pod.list(NODE_TERMS).map(term).collect();
+    if terms.is_empty() && !labels.is_empty() {
+        terms.push(labels);
+    }
+    terms
+}
+
+/// The alternatives for a workload, without the node that the DaemonSet controller adds to each live pod.
+pub(in crate::import) fn terms_of(app: &App<'_>) -> Vec<Selector> {
+    let is_daemon_pod = app.object.kind == Kind::Pod && app.shape == Shape::DaemonSet;
+    node_terms(app.pod).into_iter().map(|term| term.without(|key| is_daemon_pod && key == NODE_NAME)).collect()
+}
+
+/// Labels that a selector may name although they rarely exclude a node.
 fn is_common(key: &str) -> bool {
     matches!(key, "kubernetes.io/os" | "kubernetes.io/arch" | "beta.kubernetes.io/os" | "beta.kubernetes.io/arch")
 }
 
-/// What a pod asks of its node, and where it says so.
-fn wishes<'a>(pod: At<'a>) -> (Vec<Selector>, Option<Spot>) {
-    let plain = pod.get("nodeSelector");
-    let terms = "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
-    let given = pod.get(terms);
-    let selector = Selector::plain(plain).without(is_common);
-    let mut all: Vec<Selector> = given
-        .into_iter()
-        .flat_map(At::items)
-        .map(|term| {
-            let mut one = selector.clone();
-            one.expressions(term.list("matchExpressions"));
-            one.without(is_common)
-        })
-        .collect();
-    if all.is_empty() {
-        all.push(selector);
+fn node_selector(app: &mut App<'_>, pinned: Option<At<'_>>, tolerations: &[Toleration], inventory: &Inventory) {
+    let mut terms = terms_of(app);
+    if let Some(name) = pinned.and_then(At::text) {
+        terms =
+            vec![Selector { rules: vec![Rule { key: NODE_NAME.to_owned(), test: Test::In(vec![name.to_owned()]) }] }];
     }
-    // One term that asks for nothing is enough: they are alternatives.
-    let asks = all.iter().all(|term| !term.is_empty());
-    (all, plain.or(given).map(At::spot).filter(|_| asks))
-}
-
-fn tolerates(pod: At<'_>, taint: &Taint) -> bool {
-    !taint.keeps_away()
-        || pod.list("tolerations").any(|at| {
-            let key = at.text_at("key").is_none_or(|key| key == taint.key);
-            let exists = at.text_at("operator") == Some("Exists");
-            let value = exists || at.text_at("value").unwrap_or_default() == taint.value;
-            let effect = at.text_at("effect").is_none_or(|effect| effect.is_empty() || effect == taint.effect);
-            (key || at.text_at("key") == Some("")) && value && effect
-        })
-}
-
-fn tolerates_all(pod: At<'_>) -> Option<Spot> {
-    let all = |at: &At<'_>| at.text_at("operator") == Some("Exists") && at.text_at("key").is_none_or(str::is_empty);
-    let hard = |at: &At<'_>| at.text_at("effect").is_none_or(|effect| effect.is_empty() || effect == "NoSchedule");
-    pod.list("tolerations").find(|at| all(at) && hard(at)).map(At::spot)
-}
-
-fn pool(app: &mut App<'_>, pools: &[Pool], masters_run_apps: bool) {
-    let (wishes, spot) = wishes(app.pod);
-    let everywhere = tolerates_all(app.pod).filter(|_| app.shape == Shape::DaemonSet);
-    let fits = |pool: &Pool| {
-        let Some(labels) = pool.labels.as_ref().filter(|_| spot.is_some()) else { return true };
-        let labels: Vec<(&str, &str)> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
-        wishes.iter().any(|wish| wish.fits(&labels))
-    };
-    let open = |pool: &Pool| pool.taints.iter().all(|taint| tolerates(app.pod, taint));
-    let suited: Vec<&str> =
-        pools.iter().filter(|pool| fits(pool) && open(pool)).map(|pool| pool.name.as_str()).collect();
-    // Where a pod without wishes and tolerations runs.
-    let usual: Vec<&str> = pools.iter().filter(|pool| !pool.is_tainted()).map(|pool| pool.name.as_str()).collect();
-    if let Some(at) = everywhere {
-        app.table.taken("tolerate_all", true, at);
+    let spot = pinned.or(app.pod.key("nodeSelector")).or(app.pod.get(NODE_TERMS)).unwrap_or(app.pod).spot();
+    let unknown =
+        terms.iter().flat_map(Selector::keys).find(|key| !inventory.knows(key) && !is_common(key)).map(str::to_owned);
+    let mut terms: Vec<Selector> = terms.into_iter().map(|term| term.without(|key| !inventory.knows(key))).collect();
+    if terms.iter().any(Selector::is_empty) {
+        terms.clear();
     }
-    let at = spot.or_else(|| app.pod.get("tolerations").map(At::spot)).unwrap_or(app.pod.spot());
-    if suited.is_empty() && !pools.is_empty() {
-        let reason = "no worker node pool matches these scheduling constraints, so they are ignored";
-        app.table.lose("nodeSelector, affinity, tolerations", reason, at);
-        return;
-    }
-    let all = everywhere.is_some() && suited.len() == pools.len();
-    // Naming pools keeps pods off the masters, where those run apps, too.
-    if suited != usual && !all && !(masters_run_apps && spot.is_none()) {
-        app.table.taken("pool", names(&suited), at);
+    let value = list(terms.iter().map(|term| quoted(&term.to_string())));
+    if !inventory.has_real_labels && !inventory.admits(&terms, tolerations) {
+        let reason = "no node pool in the input matches the pods' node selector and tolerations; add the Node objects";
+        app.table.lose("nodeSelector, affinity, tolerations", reason, spot);
+    } else if let Some(key) = unknown {
+        app.table.guessed("node_selector", value, format!("the input has no Nodes, so every node matches `{key}`"));
+    } else if !terms.is_empty() {
+        app.table.taken("node_selector", value, spot);
     }
 }
 
-const HOST: &str = "kubernetes.io/hostname";
-
-fn is_zone(key: &str) -> bool {
-    key.ends_with("/zone")
+/// The pods' tolerations, except those with a time limit on a node condition. A pod with `nodeName` bypasses the scheduler.
+fn tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
+    let text = |at: At<'_>, key: &str| at.text_at(key).filter(|text| !text.is_empty()).map(str::to_owned);
+    let is_temporary = |at: &At<'_>| at.key("tolerationSeconds").is_some() && at.text_at("effect") == Some("NoExecute");
+    let toleration = |at: At<'_>| {
+        let value = (at.text_at("operator") != Some("Exists")).then(|| text(at, "value").unwrap_or_default());
+        Toleration { key: text(at, "key"), value, effect: text(at, "effect") }
+    };
+    let mut all: Vec<Toleration> = app.pod.list("tolerations").filter(|at| !is_temporary(at)).map(toleration).collect();
+    all.extend(is_pinned.then(|| Toleration { key: None, value: None, effect: Some("NoSchedule".to_owned()) }));
+    all
 }
 
-/// Rules between pods. A scenario has one for an app: the strictest of those about its own pods.
-fn spread(app: &mut App<'_>) {
-    const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
-    const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
-    let affinity = |kind: &str, strength: &str| -> Vec<At<'_>> {
-        app.pod.get("affinity").and_then(|at| at.key(kind)).into_iter().flat_map(|at| at.list(strength)).collect()
-    };
-    let own = |term: &At<'_>| term.key("labelSelector").is_some_and(|at| Selector::of(at).fits(&app.labels));
-    let topology = |term: &At<'_>| term.text_at("topologyKey").unwrap_or_default().to_owned();
-    let (apart, together) = (affinity("podAntiAffinity", REQUIRED), affinity("podAffinity", REQUIRED));
-    let constraints: Vec<At<'_>> = app.pod.list("topologySpreadConstraints").collect();
-    let hard = |at: &&At<'_>| at.text_at("whenUnsatisfiable") != Some("ScheduleAnyway");
-    let wished = affinity("podAntiAffinity", PREFERRED);
-    let soft = wished.iter().chain(constraints.iter().filter(|at| !hard(at))).next();
-    let one = |terms: &[At<'_>], fits: &dyn Fn(&str) -> bool| {
-        terms.iter().find(|term| own(term) && fits(&topology(term))).map(|at| at.spot())
-    };
-    let skew = |at: &At<'_>| at.count_at("maxSkew").unwrap_or(1).max(1);
-    let over = |fits: &dyn Fn(&str) -> bool| {
-        constraints
-            .iter()
-            .filter(hard)
-            .find(|at| fits(&topology(at)))
-            .map(|at| (skew(at), at.spot(), at.key("nodeTaintsPolicy")))
-    };
-    let taints = |policy: Option<At<'_>>| {
-        let at = policy.filter(|at| at.text() == Some("Honor"))?;
-        Some(("node_taints_policy", "\"Honor\"".to_owned(), at.spot()))
-    };
-    let is_host = |key: &str| key == HOST;
-    let mut rows: Vec<(&str, String, Spot)> = Vec::new();
-    if let Some(spot) = one(&apart, &is_host) {
-        rows.push(("spread", "\"one-per-host\"".to_owned(), spot));
-    } else if let Some(spot) = one(&apart, &is_zone) {
-        rows.push(("spread", "\"zones\"".to_owned(), spot));
-    } else if let Some((skew, spot, policy)) = over(&is_zone) {
-        rows.extend([("spread", "\"zones\"".to_owned(), spot), ("max_skew", skew.to_string(), spot)]);
-        rows.extend(taints(policy));
-    } else if let Some((skew, spot, policy)) = over(&is_host) {
-        rows.extend([("spread", "\"hosts\"".to_owned(), spot), ("max_skew", skew.to_string(), spot)]);
-        rows.extend(taints(policy));
-    } else if let Some(spot) = one(&together, &is_host) {
-        rows.push(("spread", "\"together\"".to_owned(), spot));
-    } else if let Some(at) = soft {
-        rows.push(("spread", "\"default\"".to_owned(), at.spot()));
-    }
-    let others: Vec<Spot> = apart.iter().chain(&together).filter(|term| !own(term)).map(|term| term.spot()).collect();
-    let hard_rules = constraints.iter().filter(hard).count();
-    let second = constraints.iter().filter(hard).nth(1).map(|at| at.spot());
-    rows.into_iter().for_each(|(key, value, spot)| app.table.taken(key, value, spot));
-    if let Some(spot) = others.first() {
-        app.table.lose(
-            "podAffinity, podAntiAffinity",
-            "affinity rules that refer to pods of other workloads are not supported",
-            *spot,
-        );
-    }
-    if let Some(spot) = second.filter(|_| hard_rules > 1) {
-        app.table.lose(
-            "topologySpreadConstraints",
-            "only one constraint per workload is simulated; a zone constraint takes precedence",
-            spot,
-        );
-    }
+/// Whether tolerations make a difference in this cluster. DaemonSets tolerate node conditions anyway.
+fn matter(tolerations: &[Toleration], shape: Shape, inventory: &Inventory) -> bool {
+    let conditions = [
+        Taint::new("node.kubernetes.io/unschedulable", "NoSchedule"),
+        Taint::new("node.kubernetes.io/not-ready", "NoSchedule"),
+        Taint::new("node.kubernetes.io/unreachable", "NoExecute"),
+    ];
+    let mut taints = inventory.taints.iter().chain(conditions.iter().filter(|_| shape != Shape::DaemonSet));
+    taints.any(|taint| taint.admits(tolerations))
 }

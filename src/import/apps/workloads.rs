@@ -28,7 +28,8 @@ pub(in crate::import) fn workloads<'a>(
             }
         }
     }
-    apps.extend(orphans(objects, &apps));
+    let orphans = adopt_pods(objects, &mut apps);
+    apps.extend(orphans);
     apps.sort_by_key(|app| (app.object.namespace, app.object.name));
     let mut names = Names::default();
     for app in &mut apps {
@@ -71,6 +72,7 @@ fn templated<'a>(object: &Object<'a>, shape: Shape) -> Result<App<'a>, &'static 
         labels,
         replicas: replicas(object, shape),
         budget: None,
+        pods: Vec::new(),
         table: Table::default(),
     })
 }
@@ -83,43 +85,50 @@ fn replicas(object: &Object<'_>, shape: Shape) -> Known<u32> {
     let Some(count) = given.whole().and_then(|count| u32::try_from(count).ok()) else {
         return Known::guessed(1, format!("`{path}` is not a number; it may be an unsubstituted variable"));
     };
-    // A plan begins with what runs. Pods that find no room today would find none in the model either.
-    let ready = object.at.count_at("status.readyReplicas").unwrap_or(0) as u32;
-    let live =
-        object.at.get("status.observedGeneration").is_some() && matches!(shape, Shape::Deployment | Shape::StatefulSet);
-    match live && ready < count {
-        true => Known::guessed(ready, format!("only {ready} of {count} pods are currently Ready")),
-        false => Known::taken(count, given.spot()),
+    Known::taken(count, given.spot())
+}
+
+/// The selector of a workload. Before apps/v1 it could be a plain map of labels, or default to the template's.
+fn selector(app: &App<'_>) -> Selector {
+    let given = app.object.at.get("spec.selector").filter(|at| at.entries().next().is_some());
+    match given {
+        Some(at) if at.key("matchLabels").is_none() && at.key("matchExpressions").is_none() => {
+            Selector::plain(Some(at))
+        }
+        Some(at) => Selector::of(at),
+        None => Selector::plain(app.object.at.get("spec.template.metadata.labels")),
     }
 }
 
-/// Pods that no workload in the files selects, by who made them: an operator, a workload that was not dumped, or nobody.
-fn orphans<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> Vec<App<'a>> {
-    let selectors: Vec<(&str, Selector)> = apps
-        .iter()
-        .map(|app| {
-            let given = app.object.at.get("spec.selector").filter(|at| at.entries().next().is_some());
-            let old = |at: &At<'_>| at.key("matchLabels").is_none() && at.key("matchExpressions").is_none();
-            let selector = match given {
-                Some(at) if old(&at) => Selector::plain(Some(at)),
-                Some(at) => Selector::of(at),
-                None => Selector::plain(app.object.at.get("spec.template.metadata.labels")),
-            };
-            (app.object.namespace, selector)
-        })
-        .collect();
+/// Gives each workload its Pod objects. Returns the remaining pods as workloads, grouped by their owner: an operator, a
+/// workload that is not in the input, or none.
+fn adopt_pods<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) -> Vec<App<'a>> {
+    let mut selectors: BTreeMap<&str, Vec<(usize, Selector)>> = BTreeMap::new();
+    let mut by_name: BTreeMap<(&str, &str, &str), usize> = BTreeMap::new();
+    for (index, app) in apps.iter().enumerate() {
+        selectors.entry(app.object.namespace).or_default().push((index, selector(app)));
+        by_name.insert((app.object.namespace, app.object.word, app.object.name), index);
+    }
     let mut groups: BTreeMap<(&str, &str, &str), Vec<&Object<'a>>> = BTreeMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod && !is_static(object)) {
-        let over = matches!(pod.at.text_at("status.phase"), Some("Succeeded" | "Failed"));
-        let own = pod.labels();
-        let selected = |(namespace, selector): &(&str, Selector)| {
-            *namespace == pod.namespace && !selector.is_empty() && selector.fits(&own)
-        };
-        if over || selectors.iter().any(selected) {
+        let is_finished = matches!(pod.at.text_at("status.phase"), Some("Succeeded" | "Failed"));
+        if is_finished || pod.at.get("metadata.deletionTimestamp").is_some() {
             continue;
         }
         let (kind, name) = pod.owner().unwrap_or(("", pod.name));
-        groups.entry((pod.namespace, kind, name)).or_default().push(pod);
+        // Selectors may overlap, so the owner decides first. A Deployment's ReplicaSet has its name and a hash.
+        let deployment = name.rsplit_once('-').filter(|_| kind == "ReplicaSet").map(|(name, _)| ("Deployment", name));
+        let mut owners = [(kind, name)].into_iter().chain(deployment);
+        let owner = owners.find_map(|(kind, name)| by_name.get(&(pod.namespace, kind, name)).copied());
+        let selecting = || {
+            let labels = pod.labels();
+            let mut all = selectors.get(pod.namespace)?.iter();
+            all.find(|(_, selector)| !selector.is_empty() && selector.fits(&labels)).map(|(index, _)| *index)
+        };
+        match owner.or_else(selecting) {
+            Some(index) => apps[index].pods.push(*pod),
+            None => groups.entry((pod.namespace, kind, name)).or_default().push(pod),
+        }
     }
     groups.into_iter().filter_map(|((_, kind, name), pods)| orphan(kind, name, &pods)).collect()
 }
@@ -152,6 +161,7 @@ fn orphan<'a>(kind: &'a str, name: &'a str, pods: &[&Object<'a>]) -> Option<App<
         labels: first.labels(),
         replicas,
         budget: None,
+        pods: pods.iter().map(|pod| **pod).collect(),
         table: Table::default(),
     })
 }

@@ -12,6 +12,7 @@ mod kubeadm;
 mod nodes;
 mod static_pods;
 
+pub(super) use nodes::LiveNode;
 pub(super) use static_pods::is_static;
 
 use super::machine_size::machine_size;
@@ -19,6 +20,7 @@ use super::node::{At, Spot};
 use super::objects::Object;
 use super::sheet::{Known, Lost, Row, Table, quoted};
 use crate::base::Version;
+pub(super) use crate::config::taint::Taint;
 
 /// What files tell of a cluster; each part from the first source that has it.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +28,8 @@ pub(super) struct Cluster {
     pub(super) name: Option<Known<String>>,
     pub(super) version: Option<Known<Version>>,
     pub(super) masters: Option<Masters>,
+    /// The control-plane Nodes in the input.
+    pub(super) master_nodes: Vec<LiveNode>,
     pub(super) pools: Vec<Pool>,
     pub(super) strategy: Option<Strategy>,
     /// Rows of `[cluster]` and the tables in it, as dotted keys.
@@ -62,17 +66,11 @@ pub(super) struct Pool {
     /// `None`: nobody knows them.
     pub(super) labels: Option<Vec<(String, String)>>,
     pub(super) taints: Vec<Taint>,
+    /// Its Nodes in the input.
+    pub(super) nodes: Vec<LiveNode>,
     /// Kept out of load balancers.
     pub(super) unbalanced: Option<Spot>,
     pub(super) lost: Vec<Lost>,
-}
-
-/// A taint that keeps pods away.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Taint {
-    pub(super) key: String,
-    pub(super) value: String,
-    pub(super) effect: String,
 }
 
 /// Who upgrades the cluster, with the settings that the files give.
@@ -101,6 +99,7 @@ impl Pool {
             range: None,
             labels: None,
             taints: Vec::new(),
+            nodes: Vec::new(),
             unbalanced: None,
             lost: Vec::new(),
         }
@@ -145,11 +144,6 @@ impl Taint {
         };
         at.list(path).map(taint).collect()
     }
-
-    /// Whether it keeps pods off that do not tolerate it.
-    pub(super) fn keeps_away(&self) -> bool {
-        matches!(self.effect.as_str(), "NoSchedule" | "NoExecute")
-    }
 }
 
 /// All that the objects tell of their cluster.
@@ -175,6 +169,7 @@ impl Cluster {
         self.name = self.name.or(other.name);
         self.version = self.version.or(other.version);
         self.masters = self.masters.or(other.masters);
+        self.master_nodes.extend(other.master_nodes);
         // A definition beside live nodes tells how they are upgraded, not which there are.
         if self.pools.is_empty() {
             self.pools = other.pools;

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Cluster, Masters, Pool, Strategy, Taint, pairs};
+use super::{Cluster, Masters, Pool, Strategy, Taint, is_static, pairs};
 use crate::base::Version;
+use crate::config::selector::{HOSTNAME, NODE_NAME};
+use crate::import::apps::placement::node_terms;
 use crate::import::kinds::Kind;
 use crate::import::naming::Names;
 use crate::import::node::{At, Spot};
@@ -50,10 +52,33 @@ const MARKS: [(&str, &str, &str); 5] = [
 const ROLES: [&str; 3] =
     ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master", "node-role.kubernetes.io/controlplane"];
 
-/// A node, read.
+/// A node that the input names.
+#[derive(Clone, Debug)]
+pub(in crate::import) struct LiveNode {
+    pub(in crate::import) name: String,
+    /// Whether its Node object is in the input. Otherwise only its name is known.
+    pub(in crate::import) is_described: bool,
+    pub(in crate::import) zone: Option<String>,
+    pub(in crate::import) labels: Vec<(String, String)>,
+    pub(in crate::import) taints: Vec<Taint>,
+    /// Allocatable millicores, MiB and pods, less what its static pods take.
+    pub(in crate::import) cpu: Option<u32>,
+    pub(in crate::import) memory: Option<u32>,
+    pub(in crate::import) max_pods: Option<u32>,
+    pub(in crate::import) version: Option<Version>,
+    pub(in crate::import) cordoned: bool,
+    pub(in crate::import) spot: Spot,
+}
+
+/// The taint that mirrors `spec.unschedulable`.
+const CORDON: &str = "node.kubernetes.io/unschedulable";
+
+/// A Node object, with its labels and taints read.
 struct Machine<'a> {
     labels: Labels<'a>,
     taints: Vec<Taint>,
+    /// The millicores and MiB that each of its static pods requests.
+    static_pods: Vec<(u32, u32)>,
     object: Object<'a>,
 }
 
@@ -83,7 +108,34 @@ impl<'a> Machine<'a> {
     fn room(&self) -> (Option<u32>, Option<u32>) {
         let at = |path: &str| cpu_and_memory(self.object.at.get(path));
         let (allocatable, capacity) = (at("status.allocatable"), at("status.capacity"));
-        (allocatable.0.or(capacity.0), allocatable.1.or(capacity.1))
+        let less = |all: Option<u32>, used: fn(&(u32, u32)) -> u32| {
+            all.map(|all| self.static_pods.iter().map(used).fold(all, u32::saturating_sub).max(1))
+        };
+        (less(allocatable.0.or(capacity.0), |pod| pod.0), less(allocatable.1.or(capacity.1), |pod| pod.1))
+    }
+    fn max_pods(&self) -> Option<u32> {
+        let most = u32::try_from(self.object.at.count_at("status.allocatable.pods")?).ok().filter(|most| *most > 0)?;
+        Some(most.saturating_sub(self.static_pods.len() as u32).max(1))
+    }
+    fn is_ready(&self) -> bool {
+        let is_not_ready = |at: At<'_>| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True");
+        !self.object.at.list("status.conditions").any(is_not_ready)
+    }
+    fn live(&self) -> LiveNode {
+        let (cpu, memory) = self.room();
+        LiveNode {
+            name: self.object.name.to_owned(),
+            is_described: true,
+            zone: self.zone().map(str::to_owned),
+            labels: pairs(self.labels.iter().copied()),
+            taints: self.taints.iter().filter(|taint| taint.key != CORDON).cloned().collect(),
+            cpu,
+            memory,
+            max_pods: self.max_pods(),
+            version: kubelet(self).map(|known| known.value),
+            cordoned: self.object.at.is_set("spec.unschedulable"),
+            spot: self.spot(),
+        }
     }
 }
 
@@ -91,21 +143,32 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     // Fargate's nodes are one pod each and are nobody's to upgrade.
     let fargate = ("eks.amazonaws.com/compute-type", "fargate");
     let is_machine = |object: &&Object<'_>| object.kind == Kind::Node && !object.labels().contains(&fargate);
+    let mut static_pods = static_requests(objects);
     let nodes: Vec<Machine<'_>> = objects
         .iter()
         .filter(is_machine)
         .map(|object| Machine {
             labels: object.labels(),
             taints: Taint::all(object.at, "spec.taints"),
+            static_pods: static_pods.remove(object.name).unwrap_or_default(),
             object: *object,
         })
         .collect();
     let (masters, workers): (Vec<Machine<'_>>, Vec<Machine<'_>>) = nodes.into_iter().partition(Machine::is_master);
-    let mut cluster = Cluster { masters: masters_of(&masters), pools: pools(&workers), ..Cluster::default() };
+    let mut cluster = Cluster {
+        masters: masters_of(&masters),
+        pools: pools(&workers, &selected_keys(objects)),
+        ..Cluster::default()
+    };
+    cluster.master_nodes = masters.iter().map(Machine::live).collect();
     let all = || masters.iter().chain(&workers);
     cluster.version = all().filter_map(kubelet).max_by_key(|known| known.value);
     cluster.strategy = all().find_map(strategy);
-    uneven(&mut cluster, all());
+    for node in all().filter(|node| !node.is_ready()) {
+        let reason =
+            format!("node {} is not Ready, but is simulated as healthy; repair or remove it", node.object.name);
+        cluster.lost.push(Lost { field: "status.conditions".to_owned(), reason, spot: node.spot() });
+    }
     cluster
 }
 
@@ -135,22 +198,33 @@ fn strategy(node: &Machine<'_>) -> Option<Strategy> {
     }
 }
 
-/// Kubelets of several minors: an upgrade half done, which no scenario begins with.
-fn uneven<'m, 'a: 'm>(cluster: &mut Cluster, nodes: impl Iterator<Item = &'m Machine<'a>>) {
-    let mut minors = BTreeMap::new();
-    for known in nodes.filter_map(kubelet) {
-        if let super::super::sheet::Origin::Taken(spot) = known.origin {
-            minors.entry((known.value.major, known.value.minor)).or_insert(spot);
-        }
+/// The millicores and MiB that each static pod requests, by node name.
+fn static_requests<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Vec<(u32, u32)>> {
+    let mut by_node: BTreeMap<&str, Vec<(u32, u32)>> = BTreeMap::new();
+    for pod in objects.iter().filter(|object| object.kind == Kind::Pod && is_static(object)) {
+        let requests =
+            pod.at.list("spec.containers").map(|container| cpu_and_memory(container.get("resources.requests")));
+        let add = |(cpu, memory): (u32, u32), (more_cpu, more_memory): (Option<u32>, Option<u32>)| {
+            (cpu.saturating_add(more_cpu.unwrap_or(0)), memory.saturating_add(more_memory.unwrap_or(0)))
+        };
+        by_node
+            .entry(pod.at.text_at("spec.nodeName").unwrap_or_default())
+            .or_default()
+            .push(requests.fold((0, 0), add));
     }
-    if minors.len() > 1
-        && let Some(spot) = minors.values().next()
-    {
-        let all: Vec<String> = minors.keys().map(|(major, minor)| format!("{major}.{minor}")).collect();
-        let reason =
-            format!("the nodes run Kubernetes {}; all simulated nodes start at the highest version", all.join(" and "));
-        cluster.lost.push(Lost { field: "status.nodeInfo.kubeletVersion".to_owned(), reason, spot: *spot });
-    }
+    by_node
+}
+
+/// The node labels that some pod selects, other than those for a node's name and zone.
+fn selected_keys(objects: &[Object<'_>]) -> BTreeSet<String> {
+    let pods = objects.iter().filter_map(|object| match object.kind {
+        Kind::Pod => object.at.key("spec"),
+        _ => object.at.get("spec.template.spec"),
+    });
+    let mut keys = BTreeSet::new();
+    pods.flat_map(node_terms).for_each(|term| keys.extend(term.keys().map(str::to_owned)));
+    keys.retain(|key| key != HOSTNAME && key != NODE_NAME && !key.ends_with("/zone"));
+    keys
 }
 
 fn masters_of(nodes: &[Machine<'_>]) -> Option<Masters> {
@@ -181,23 +255,37 @@ fn zones(nodes: &[Machine<'_>]) -> Known<u32> {
     }
 }
 
-/// What nodes of one pool share: its name, or else a type and taints.
-type Likeness<'a> = (Option<&'a str>, Option<&'a str>, Vec<Taint>);
+/// What the nodes of one pool have in common.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
+struct PoolKey<'a> {
+    name: Option<&'a str>,
+    instance_type: Option<&'a str>,
+    taints: Vec<Taint>,
+    /// The values of the labels that pods select.
+    selected: Vec<Option<&'a str>>,
+}
 
-fn pools(nodes: &[Machine<'_>]) -> Vec<Pool> {
-    // Without a name of its pool a node is of those that are like it.
-    let mut groups: BTreeMap<Likeness<'_>, Vec<&Machine<'_>>> = BTreeMap::new();
+/// Groups nodes by the pool that their provider names, or else by what they have in common. A replacement node has only
+/// the labels that its pool shares. Karpenter launches whatever pods select, so its pools are split by those labels.
+fn pools(nodes: &[Machine<'_>], selected: &BTreeSet<String>) -> Vec<Pool> {
+    let mut groups: BTreeMap<PoolKey<'_>, Vec<&Machine<'_>>> = BTreeMap::new();
     for node in nodes {
-        let key = match node.pool() {
-            Some(pool) => (Some(pool), None, Vec::new()),
-            None => {
-                (None, node.instance_type(), node.taints.iter().filter(|taint| !is_passing(taint)).cloned().collect())
-            }
-        };
+        let mut key = PoolKey { name: node.pool(), ..PoolKey::default() };
+        if key.name.is_none() {
+            key.instance_type = node.instance_type();
+            key.taints = node.taints.iter().filter(|taint| !is_passing(taint)).cloned().collect();
+        }
+        if key.name.is_none() || is_karpenters(node) {
+            key.selected = selected.iter().map(|label| node.label(label)).collect();
+        }
         groups.entry(key).or_default().push(node);
     }
     let mut names = Names::without(RESERVED);
-    groups.into_iter().map(|((name, ..), nodes)| pool(&names.give(&[name.unwrap_or("workers")]), &nodes)).collect()
+    groups.into_iter().map(|(key, nodes)| pool(&names.give(&[key.name.unwrap_or("workers")]), &nodes)).collect()
+}
+
+fn is_karpenters(node: &Machine<'_>) -> bool {
+    node.label("karpenter.sh/nodepool").or(node.label("karpenter.sh/provisioner-name")).is_some()
 }
 
 /// Names that a scenario keeps for the masters.
@@ -217,13 +305,14 @@ fn pool(name: &str, nodes: &[&Machine<'_>]) -> Pool {
         0 => Known::guessed(1, "the nodes in this pool have no zone label"),
         count => Known::taken(count as u32, first.spot()),
     });
-    let (cpu, memory) = nodes.iter().map(|node| node.room()).fold((None, None), least);
+    pool.nodes = nodes.iter().map(|node| node.live()).collect();
+    // A replacement node is as small as the pool's smallest, except that Karpenter sizes nodes to fit the pods.
     let at = first.object.at.get("status.allocatable").map_or(first.spot(), At::spot);
-    pool.cpu = cpu.map(|cpu| Known::taken(cpu, at));
-    pool.memory = memory.map(|memory| Known::taken(memory, at));
-    let most = nodes.iter().filter_map(|node| node.object.at.count_at("status.allocatable.pods")).min();
-    pool.max_pods =
-        most.and_then(|most| u32::try_from(most).ok()).filter(|most| *most > 0).map(|most| Known::taken(most, at));
+    let size = |of: fn(&LiveNode) -> Option<u32>| {
+        let sizes = pool.nodes.iter().filter_map(of);
+        if is_karpenters(first) { sizes.max() } else { sizes.min() }.map(|size| Known::taken(size, at))
+    };
+    (pool.cpu, pool.memory, pool.max_pods) = (size(|it| it.cpu), size(|it| it.memory), size(|it| it.max_pods));
     // What all of them have.
     let shared = first.labels.iter().filter(|(key, value)| nodes.iter().all(|node| node.label(key) == Some(value)));
     pool.labels = Some(pairs(shared.copied()));
@@ -231,21 +320,5 @@ fn pool(name: &str, nodes: &[&Machine<'_>]) -> Pool {
     pool.taints = first.taints.iter().filter(lasting).cloned().collect();
     const EXCLUDED: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
     pool.unbalanced = nodes.iter().all(|node| node.label(EXCLUDED).is_some()).then(|| first.spot());
-    for node in nodes {
-        if node.object.at.is_set("spec.unschedulable") {
-            let (field, reason) =
-                ("spec.unschedulable".to_owned(), "this cordoned node starts the simulation as schedulable".to_owned());
-            pool.lost.push(Lost { field, reason, spot: node.spot() });
-        } else if node
-            .object
-            .at
-            .list("status.conditions")
-            .any(|at| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True"))
-        {
-            let (field, reason) =
-                ("status.conditions".to_owned(), "this NotReady node starts the simulation as Ready".to_owned());
-            pool.lost.push(Lost { field, reason, spot: node.spot() });
-        }
-    }
     pool
 }

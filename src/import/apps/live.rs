@@ -1,0 +1,116 @@
+//! The pods of a live dump as the initial state: where each runs, and whether it is Ready.
+
+use super::{App, Shape};
+use crate::import::inventory::Inventory;
+use crate::import::node::At;
+use crate::import::objects::Object;
+use crate::import::sheet::{list, quoted};
+
+/// The reasons for which a container waits while its pod starts normally.
+const STARTING: [&str; 2] = ["ContainerCreating", "PodInitializing"];
+
+/// A pod's `state` in a scenario, from the healthiest to the least healthy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    Ready,
+    Unready,
+    NotStarting,
+    Pending,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct InitialPod<'a> {
+    /// `None` if the pod is not scheduled, or if its node is not in the input.
+    node: Option<&'a str>,
+    state: State,
+}
+
+impl InitialPod<'_> {
+    fn to_toml(self) -> String {
+        let state = match self.state {
+            State::Ready => "ready",
+            State::Unready => "unready",
+            State::NotStarting => "not-starting",
+            State::Pending => "pending",
+        };
+        match self.node {
+            Some(node) if self.state == State::Ready => quoted(node),
+            Some(node) => format!("{{ node = {}, state = \"{state}\" }}", quoted(node)),
+            None => format!("{{ state = \"{state}\" }}"),
+        }
+    }
+}
+
+/// Sets `pods`. `has_quota` says that a simulated ResourceQuota can account for pods that do not exist.
+pub(in crate::import) fn rows(app: &mut App<'_>, inventory: &Inventory, has_quota: bool) {
+    if app.shape == Shape::DaemonSet {
+        return;
+    }
+    let wanted = app.replicas.value as usize;
+    let is_live = app.object.at.get("status.observedGeneration").is_some();
+    let mut pods: Vec<InitialPod<'_>> = app.pods.iter().map(|pod| initial(pod, inventory)).collect();
+    // A pod that a live workload has failed to create is no help to its PodDisruptionBudget.
+    let missing =
+        InitialPod { node: None, state: if is_live && !has_quota { State::NotStarting } else { State::Ready } };
+    if let Some(by_ordinal) = by_ordinal(app, &pods, missing) {
+        pods = by_ordinal;
+    } else {
+        // During a rollout there are more pods than replicas.
+        pods.sort_by_key(|pod| pod.state);
+    }
+    if pods.is_empty() && is_live {
+        let count = |path: &str| app.object.at.count_at(path).unwrap_or(0) as usize;
+        pods = vec![InitialPod { node: None, state: State::Ready }; count("status.readyReplicas").min(wanted)];
+        pods.resize(
+            count("status.replicas").clamp(pods.len(), wanted),
+            InitialPod { node: None, state: State::Unready },
+        );
+    }
+    let waits_in_order = app.shape == Shape::StatefulSet
+        && app.object.at.text_at("spec.podManagementPolicy") != Some("Parallel")
+        && pods.iter().any(|pod| pod.state != State::Ready);
+    let declared = app.object.at.count_at("spec.replicas").map_or(wanted, |count| wanted.min(count as usize));
+    if missing.state != State::Ready && !waits_in_order {
+        pods.resize(pods.len().max(declared), missing);
+    }
+    pods.truncate(wanted);
+    if pods.iter().any(|pod| pod.node.is_some() || pod.state != State::Ready) {
+        let at = app.pods.first().map(|pod| pod.at).or(app.object.at.key("status")).unwrap_or(app.object.at);
+        app.table.taken("pods", list(pods.iter().map(|pod| pod.to_toml())), at.spot());
+    }
+}
+
+/// A StatefulSet's pods in the order of their ordinals, if they are all named after one.
+fn by_ordinal<'a>(app: &App<'_>, pods: &[InitialPod<'a>], missing: InitialPod<'a>) -> Option<Vec<InitialPod<'a>>> {
+    if app.shape != Shape::StatefulSet {
+        return None;
+    }
+    let first = app.object.at.count_at("spec.ordinals.start").unwrap_or(0) as usize;
+    let mut ordered = Vec::new();
+    for (object, pod) in app.pods.iter().zip(pods) {
+        let ordinal = object.name.strip_prefix(app.object.name)?.strip_prefix('-')?.parse::<usize>().ok()?;
+        let index = ordinal.checked_sub(first).filter(|index| *index < app.replicas.value as usize)?;
+        ordered.resize(ordered.len().max(index + 1), missing);
+        ordered[index] = *pod;
+    }
+    Some(ordered)
+}
+
+/// A pod that is on its way to becoming Ready in the normal way counts as Ready.
+fn initial<'a>(pod: &Object<'a>, inventory: &Inventory) -> InitialPod<'a> {
+    let is_false = |kind: &str| {
+        let matches = |at: At<'_>| at.text_at("type") == Some(kind) && at.text_at("status") != Some("True");
+        pod.at.list("status.conditions").any(matches)
+    };
+    let statuses = || pod.at.list("status.containerStatuses").chain(pod.at.list("status.initContainerStatuses"));
+    let is_stuck = |at: At<'_>| at.text_at("state.waiting.reason").is_some_and(|reason| !STARTING.contains(&reason));
+    let node = pod.at.text_at("spec.nodeName").filter(|name| !name.is_empty());
+    let state = match pod.at.text_at("status.phase") {
+        _ if node.is_none() && is_false("PodScheduled") => State::Pending,
+        Some("Pending") if statuses().any(is_stuck) => State::NotStarting,
+        Some("Pending") => State::Ready,
+        _ if is_false("Ready") => State::Unready,
+        _ => State::Ready,
+    };
+    InitialPod { node: node.filter(|name| inventory.names.contains(*name)), state }
+}

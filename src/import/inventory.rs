@@ -1,0 +1,143 @@
+//! What the input says about node names, labels and taints, and the scenario keys that carry them.
+
+use std::collections::BTreeSet;
+
+use super::apps::{App, affinity, placement};
+use super::machines::{Cluster, LiveNode, Pool};
+use super::sheet::{Origin, Table, list, quoted};
+use crate::base::Version;
+use crate::config::printed::printed_key;
+use crate::config::selector::{HOSTNAME, Selector, ZONE};
+use crate::config::taint::{CONTROL_PLANE, Taint, Toleration};
+
+/// The most control-plane nodes that a scenario can have.
+const CONTROL_PLANE_MAX: usize = 9;
+
+type Labels = [(String, String)];
+
+/// Node names, labels and taints.
+pub(super) struct Inventory {
+    /// The labels come from Node objects, so a label that is absent really is absent.
+    pub(super) has_real_labels: bool,
+    pub(super) all_have_zones: bool,
+    pub(super) names: BTreeSet<String>,
+    /// Every taint that keeps pods off some node.
+    pub(super) taints: BTreeSet<Taint>,
+    /// The label keys that some workload's constraints refer to. Only these are written to the scenario.
+    used_keys: BTreeSet<String>,
+    pools: Vec<(Vec<(String, String)>, Vec<Taint>)>,
+    version: Option<Version>,
+}
+
+impl Inventory {
+    pub(super) fn of(cluster: &Cluster, apps: &[App<'_>]) -> Inventory {
+        let control_plane = || cluster.master_nodes.iter().take(CONTROL_PLANE_MAX);
+        let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
+        let mut taints: BTreeSet<Taint> = nodes().flat_map(|node| &node.taints).cloned().collect();
+        taints.extend(cluster.pools.iter().flat_map(|pool| &pool.taints).cloned());
+        if cluster.master_nodes.is_empty() && cluster.masters.as_ref().is_some_and(|it| it.schedulable.is_none()) {
+            taints.insert(Taint::new(CONTROL_PLANE, "NoSchedule"));
+        }
+        taints.retain(Taint::keeps_away);
+        let mut used_keys = BTreeSet::new();
+        for app in apps {
+            used_keys.extend(placement::terms_of(app).iter().flat_map(Selector::keys).map(str::to_owned));
+            used_keys.extend(affinity::topology_keys(app.pod).map(str::to_owned));
+        }
+        Inventory {
+            has_real_labels: nodes().next().is_some()
+                && nodes().all(|node| node.is_described)
+                && cluster.pools.iter().all(|pool| !pool.nodes.is_empty()),
+            all_have_zones: nodes().all(|node| node.zone.is_some()),
+            names: nodes().map(|node| node.name.clone()).collect(),
+            taints,
+            used_keys,
+            pools: cluster.pools.iter().map(|it| (it.labels.clone().unwrap_or_default(), it.taints.clone())).collect(),
+            version: cluster.version.as_ref().map(|version| version.value),
+        }
+    }
+
+    /// Whether the input says which nodes have this label.
+    pub(super) fn knows(&self, key: &str) -> bool {
+        self.has_real_labels || self.pools.iter().any(|(labels, _)| labels.iter().any(|(name, _)| name == key))
+    }
+
+    /// Whether some node pool, going by its own labels and taints, accepts a pod. Without pools, the control plane does.
+    pub(super) fn admits(&self, terms: &[Selector], tolerations: &[Toleration]) -> bool {
+        let admits = |(labels, taints): &(Vec<(String, String)>, Vec<Taint>)| {
+            let labels: Vec<(&str, &str)> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+            (terms.is_empty() || terms.iter().any(|term| term.fits(&labels)))
+                && taints.iter().all(|taint| taint.admits(tolerations))
+        };
+        self.pools.is_empty() || self.pools.iter().any(admits)
+    }
+
+    /// Sets a pool's `labels`, `taints` and `nodes`.
+    pub(super) fn pool_rows(&self, pool: &Pool, table: &mut Table) {
+        let origin = || pool.named.map_or_else(|| Origin::guess("the input has no Nodes"), Origin::Taken);
+        let labels = pool.labels.as_deref().unwrap_or_default();
+        let is_shared = |key: &str, _: &str| pool.nodes.is_empty() || key != HOSTNAME && key != ZONE;
+        self.labels(labels, is_shared).into_iter().for_each(|labels| table.row("labels", labels, origin()));
+        taints(&pool.taints, &[]).into_iter().for_each(|taints| table.row("taints", taints, origin()));
+        if let Some(first) = pool.nodes.first() {
+            table.taken("nodes", list(pool.nodes.iter().map(|node| self.node(node, Some(pool)))), first.spot);
+        }
+    }
+
+    /// Sets the control plane's keys in the `[cluster]` table.
+    pub(super) fn control_plane_rows(&self, cluster: &Cluster, table: &mut Table) {
+        if cluster.masters.is_none() {
+            table.guessed("control_plane.hidden", true, "the input has no control-plane nodes");
+        }
+        let nodes = &cluster.master_nodes[..cluster.master_nodes.len().min(CONTROL_PLANE_MAX)];
+        let Some(first) = nodes.first() else { return };
+        let mut shared = first.taints.clone();
+        shared.retain(|taint| nodes.iter().all(|node| node.taints.contains(taint)));
+        table.taken("control_plane.taints", taints(&shared, &[]).unwrap_or_else(|| "[]".to_owned()), first.spot);
+        let without_shared = |node: &LiveNode| {
+            let taints = node.taints.iter().filter(|taint| !shared.contains(taint)).cloned().collect();
+            self.node(&LiveNode { taints, version: None, ..node.clone() }, None)
+        };
+        table.taken("control_plane.nodes", list(nodes.iter().map(without_shared)), first.spot);
+    }
+
+    /// A node as an inline table, with only what its pool does not say already.
+    fn node(&self, node: &LiveNode, pool: Option<&Pool>) -> String {
+        let mut parts = vec![format!("name = {}", quoted(&node.name))];
+        parts.extend(node.zone.iter().map(|zone| format!("zone = {}", quoted(zone))));
+        let shared = pool.and_then(|pool| pool.labels.as_deref()).unwrap_or_default();
+        let is_own = |key: &str, value: &str| match key {
+            HOSTNAME => value != node.name,
+            ZONE => false,
+            _ => !shared.iter().any(|(name, _)| name == key),
+        };
+        parts.extend(self.labels(&node.labels, is_own).map(|labels| format!("labels = {labels}")));
+        parts.extend(taints(&node.taints, pool.map_or(&[], |pool| &pool.taints)).map(|it| format!("taints = {it}")));
+        let of_pool = pool.map_or([&None; 3], |pool| [&pool.cpu, &pool.memory, &pool.max_pods]);
+        let own = [("cpu", node.cpu), ("memory", node.memory), ("max_pods", node.max_pods)];
+        for ((key, own), of_pool) in own.into_iter().zip(of_pool) {
+            let differs = |own: &u32| of_pool.as_ref().is_none_or(|known| known.value != *own);
+            parts.extend(own.filter(differs).map(|own| format!("{key} = {own}")));
+        }
+        let is_behind = |own: &Version| self.version.is_some_and(|cluster| own.minor < cluster.minor);
+        parts.extend(node.version.filter(is_behind).map(|version| format!("version = \"{version}\"")));
+        parts.extend(node.cordoned.then(|| "cordoned = true".to_owned()));
+        format!("{{ {} }}", parts.join(", "))
+    }
+
+    /// The wanted labels that some workload refers to, as an inline table.
+    fn labels(&self, labels: &Labels, is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
+        let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && is_wanted(key, value));
+        let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect();
+        let pairs: Vec<String> =
+            unique.iter().map(|(key, value)| format!("{} = {}", printed_key(key), quoted(value))).collect();
+        (!pairs.is_empty()).then(|| format!("{{ {} }}", pairs.join(", ")))
+    }
+}
+
+/// The taints that keep pods away, other than `known`, as an array.
+fn taints(taints: &[Taint], known: &[Taint]) -> Option<String> {
+    let mut own = taints.iter().filter(|taint| taint.keeps_away() && !known.contains(taint)).peekable();
+    own.peek()?;
+    Some(list(own.map(|taint| quoted(&taint.to_string()))))
+}
