@@ -185,17 +185,18 @@ pub(super) struct Field {
 /// Reads every setting of the entry from the table; absent and wrong ones get their default. The caller
 /// finishes the reader, having read what else the table may hold.
 pub fn read(entry: &'static Entry, reader: &mut Reader<'_>) -> Values {
-    let field = |setting: &'static Setting| {
-        let item = reader.optional(setting.key);
-        match (setting.kind.read(&item), item.value()) {
-            (Some(read), Some(value)) => Field { read, text: printed_value(value), given: Some(value.place) },
-            (Some(_) | None, _) => setting.default_field(),
-        }
-    };
-    Values { entry, fields: entry.settings.iter().map(field).collect() }
+    Values { entry, fields: entry.settings.iter().map(|setting| setting.read_field(reader)).collect() }
 }
 
 impl Setting {
+    fn read_field(&self, reader: &mut Reader<'_>) -> Field {
+        let item = reader.optional(self.key);
+        match (self.kind.read(&item), item.value()) {
+            (Some(read), Some(value)) => Field { read, text: printed_value(value), given: Some(value.place) },
+            (Some(_) | None, _) => self.default_field(),
+        }
+    }
+
     /// A table that holds the default alone, and what is wrong with it.
     pub(super) fn default_table(&self) -> (Table, Diagnostics) {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
@@ -296,6 +297,22 @@ impl Values {
         rate, Rate, Rate, Rate::ZERO, |value| *value;
         /// A distribution.
         dist, Dist, Dist, Dist::Fixed(Span::ZERO), |value| *value;
+    }
+
+    /// Like [`read`], but reads only these keys. The other settings get their defaults.
+    pub(crate) fn read_keys(entry: &'static Entry, keys: &[&str], reader: &mut Reader<'_>) -> Values {
+        let field = |setting: &Setting| match keys.contains(&setting.key) {
+            true => setting.read_field(reader),
+            false => setting.default_field(),
+        };
+        Values { entry, fields: entry.settings.iter().map(field).collect() }
+    }
+
+    /// The given values, and those of `base` for all other settings. Both must belong to the same entry.
+    pub(crate) fn or(&self, base: &Values) -> Values {
+        let fields =
+            self.fields.iter().zip(&base.fields).map(|(own, base)| if own.given.is_some() { own } else { base });
+        Values { entry: self.entry, fields: fields.cloned().collect() }
     }
 
     /// The entry whose settings these are.

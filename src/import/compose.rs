@@ -37,6 +37,7 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
         mesh::rows(app, objects, cluster.version.as_ref().map(|version| version.value));
         rollout::rows(app);
         volumes::rows(app, objects);
+        super::apps::protection::rows(app);
         unsaid::rows(app);
     }
     let services = services::services(objects, &apps);
@@ -51,6 +52,8 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     let webhooks = webhooks::tables(objects, &apps, &services, &mut lost);
     let runs_on_masters = cluster.masters.as_ref().is_some_and(|masters| masters.schedulable.is_some());
     room::fill(&mut cluster.pools, &apps, runs_on_masters);
+    machines::karpenter_settings(&mut cluster.pools, objects);
+    let strategy = plan::strategy(&mut cluster, plan);
     let inventory = Inventory::of(&cluster, &apps);
     let quotas = quotas::tables(objects, &apps, &mut lost);
     affinity::rows(&mut apps, objects, &inventory);
@@ -78,7 +81,7 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     tables.extend(apps.into_iter().map(|app| app.table));
     tables.extend(budgets.into_iter().chain(quotas.into_iter().map(|(_, table)| table)).chain(webhooks));
     tables.append(&mut cluster.actors);
-    tables.push(plan::strategy(&cluster, plan));
+    tables.push(strategy);
     Composed { tables, messages, apps: count, machines, workloads, places }
 }
 
@@ -179,10 +182,10 @@ fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, lost: Vec<Lo
                     &Known { value: zones.value.clamp(1, 9), origin: zones.origin.clone() },
                 );
             }
-            if let Some((spot, cpu, memory)) = masters.schedulable {
-                table.taken("control_plane.schedulable", true, spot);
-                table.taken("control_plane.cpu", cpu.max(1), spot);
-                table.taken("control_plane.memory", memory.max(1), spot);
+            if let Some(size) = &masters.schedulable {
+                table.taken("control_plane.schedulable", true, size.spot);
+                table.known("control_plane.cpu", &size.cpu);
+                table.known("control_plane.memory", &size.memory);
             }
         }
         None => table.guessed(
@@ -225,6 +228,7 @@ fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
     if let Some(spot) = pool.unbalanced {
         table.taken("in_load_balancer", false, spot);
     }
+    table.rows.extend(pool.rows.iter().cloned());
     table.lost.clone_from(&pool.lost);
     table
 }

@@ -122,6 +122,7 @@ impl Inventory {
         let is_behind = |own: &Version| self.version.is_some_and(|cluster| own.minor < cluster.minor);
         parts.extend(node.version.filter(is_behind).map(|version| format!("version = \"{version}\"")));
         parts.extend(node.cordoned.then(|| "cordoned = true".to_owned()));
+        parts.extend(node.do_not_disrupt.then(|| "do_not_disrupt = true".to_owned()));
         format!("{{ {} }}", parts.join(", "))
     }
 

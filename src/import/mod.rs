@@ -41,6 +41,7 @@ mod page;
 mod pattern;
 mod pieces;
 mod plan;
+mod pool_tools;
 mod quantity;
 mod read;
 mod room;

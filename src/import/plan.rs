@@ -1,7 +1,8 @@
 //! What is asked of the cluster: its name, the version to go to, and who takes it there.
 
-use super::machines::Cluster;
+use super::machines::{Cluster, Strategy, are_related};
 use super::message::{Message, code};
+use super::pool_tools::{self, Tools};
 use super::sheet::{Known, Origin, Table, quoted};
 use super::versions::{NEWEST, next_minor, version};
 use crate::base::Version;
@@ -69,18 +70,23 @@ pub(super) fn versions(table: &mut Table, cluster: &Cluster, plan: &Plan<'_>) {
     table.row("version.to", quoted(&to.value.to_string()), to.origin);
 }
 
-pub(super) fn strategy(cluster: &Cluster, plan: &Plan<'_>) -> Table {
+/// The strategy for input that names no provider and no upgrade tool.
+const FALLBACK: &str = "eks-managed";
+
+/// The `[strategy]` table. Also writes each pool's own tool and settings to the pool.
+pub(super) fn strategy(cluster: &mut Cluster, plan: &Plan<'_>) -> Table {
     let mut table = Table::new("[strategy]");
-    let found = cluster.strategy.as_ref();
-    let (name, origin) = match (plan.strategy, found) {
-        (Some(name), _) => (name, Origin::Asked("--strategy")),
-        (None, Some(strategy)) => (strategy.name.value, strategy.name.origin.clone()),
-        (None, None) => ("eks-managed", Origin::guess("no upgrade tool detected in the input; change with --strategy")),
-    };
-    table.row("name", quoted(name), origin);
-    // What the files set is of their own tool.
-    let own = found.filter(|strategy| strategy.name.value == name);
-    table.rows.extend(own.into_iter().flat_map(|strategy| strategy.rows.iter().cloned()));
+    let found = cluster.strategy.clone().unwrap_or_else(|| {
+        let reason = "EKS managed node groups (the input names no provider or upgrade tool; change with --strategy)";
+        Strategy { name: Known::guessed(FALLBACK, reason), rows: Vec::new() }
+    });
+    let tools = Tools { detected: found.name.value, chosen: plan.strategy.unwrap_or(found.name.value) };
+    table.row("name", quoted(tools.chosen), plan.strategy.map_or(found.name.origin, |_| Origin::Asked("--strategy")));
+    if are_related(tools.detected, tools.chosen) {
+        let settings = catalog::find(tools.chosen).map_or(&[][..], |strategy| strategy.entry.settings);
+        table.rows.extend(found.rows.into_iter().filter(|row| settings.iter().any(|setting| setting.key == row.key)));
+    }
+    pool_tools::assign(&mut cluster.pools, tools, &mut table);
     let from = from(cluster, plan).value;
     let to = to(from, plan).value;
     if to.major == from.major && to.minor > from.minor + 1 {

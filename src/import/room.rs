@@ -5,7 +5,7 @@ use super::machines::Pool;
 use super::sheet::Known;
 
 /// A machine of 4 cores and 16 GiB less what its node keeps: the middle of what people run.
-const USUAL: (u32, u32) = (3_900, 14_000);
+pub(super) const USUAL: (u32, u32) = (3_900, 14_000);
 /// Fewest machines that are guessed: one for each zone of a region.
 const FEWEST: u32 = 3;
 
@@ -74,6 +74,7 @@ pub(super) fn fill(pools: &mut Vec<Pool>, apps: &[App<'_>], runs_on_masters: boo
             10,
         ));
         let count = most.div_ceil(open).clamp(u64::from(FEWEST.max(needs.apart + 1)), 10_000) as u32;
+        let count = count.max(pool.nodes.len() as u32);
         pool.count =
             Some(Known::guessed(count, "node count not found in the input; enough for all pods plus 50% headroom"));
     }

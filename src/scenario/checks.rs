@@ -32,6 +32,7 @@ pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
     caps(given, problems);
     masters(given, problems);
     target(given, problems);
+    super::skew::report(given, problems);
     surge_of_masters(given, problems);
     for app in given.apps {
         apis::warn(app, (given.spec.control_plane.from, given.spec.control_plane.to), problems);

@@ -18,7 +18,7 @@ pub(super) type Unsaid = (&'static str, &'static str);
 const WHY: &str = "the usual choice on the cloud provider that the upgrade strategy belongs to";
 
 /// The strategy that a scenario names.
-fn tool(root: &Table) -> Option<&str> {
+pub(super) fn tool(root: &Table) -> Option<&str> {
     let ValueKind::Table(strategy) = &root.get("strategy")?.kind else { return None };
     let ValueKind::String(name) = &strategy.get("name")?.kind else { return None };
     Some(name)

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 use super::lower::{self, Lowered};
+use super::pool_strategy::PoolStrategies;
 use super::{Limits, Own, foreign, presets, strategy};
 use crate::config::{
     Diagnostics, Key, Override, Place, Problem, Record, Severity, SourceId, Sources, Table, Value, ValueKind, mistakes,
@@ -11,6 +12,7 @@ use crate::config::{
 };
 use crate::fault::FaultSpec;
 use crate::observe::laws::Objective;
+use crate::strategy::Actor;
 use crate::strategy::delivery::Rollout;
 use crate::world::spec::{Layout, Spec};
 use std::sync::Arc;
@@ -54,8 +56,17 @@ pub struct Scenario {
     /// What the strategy's cloud decides where the scenario does not say, such as a preset of load balancers.
     pub presets: Vec<String>,
     pub(super) resolved: String,
+    pool_strategies: Option<PoolStrategies>,
     /// Individual nodes, scheduling constraints and the initial state.
     pub(crate) layout: Arc<Layout>,
+}
+
+impl Scenario {
+    /// The actor that upgrades the cluster, including the node pools that have their own tool or settings.
+    pub(crate) fn actor(&self) -> Box<dyn Actor> {
+        let per_pool = self.pool_strategies.as_ref().and_then(|pools| pools.actor(&self.strategy));
+        per_pool.map_or_else(|| self.strategy.actor(), |actor| self.strategy.for_each_goal(actor))
+    }
 }
 
 /// What a scenario may not have meant.
@@ -243,6 +254,7 @@ fn scenario(lowered: Lowered, root: Table, own: &Own, warnings: Warnings) -> Sce
         spec: lowered.spec,
         layout: lowered.layout,
         strategy: lowered.strategy,
+        pool_strategies: lowered.pool_strategies,
         rollouts: lowered.rollouts,
         beside: lowered.beside,
         faults: lowered.faults,

@@ -7,6 +7,7 @@ use super::beside::{self, Beside};
 use super::cloud::{self, Cloud};
 use super::layout::{self, LayoutKeys};
 use super::page::Page;
+use super::pool_strategy::PoolStrategies;
 use super::strategy::Chosen;
 use super::{
     Limits, Own, app, budget, checks, cluster, fault, hops, objective, pool, probe, rollout, section, strategy,
@@ -34,6 +35,8 @@ pub(super) struct Lower<'a> {
     pub(super) page: Page,
     /// The cloud that the strategy upgrades in, if it is one's own.
     pub(super) cloud: Option<Cloud>,
+    /// The name in `[strategy]`, which is read after the node pools.
+    pub(super) strategy: Option<String>,
     /// Whether kops made the cluster.
     pub(super) is_kops: bool,
     /// How long the tool that made the cluster lets machines wait for their pods when they stop.
@@ -49,6 +52,7 @@ pub(super) struct Lowered {
     pub(super) spec: Arc<Spec>,
     pub(super) layout: Arc<Layout>,
     pub(super) strategy: Chosen,
+    pub(super) pool_strategies: Option<PoolStrategies>,
     pub(super) rollouts: Vec<Rollout>,
     pub(super) beside: Vec<Beside>,
     pub(super) faults: Vec<FaultSpec>,
@@ -109,7 +113,22 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     reader.finish();
     let (spec, resolved) = (Arc::new(spec), lower.page.text().to_owned());
     let presets = lower.presets.into_iter().collect();
-    Lowered { name, about, spec, layout, strategy, rollouts, beside, faults, objectives, limits, presets, resolved }
+    let pool_strategies = PoolStrategies::of(&pools, &strategy);
+    Lowered {
+        pool_strategies,
+        name,
+        about,
+        spec,
+        layout,
+        strategy,
+        rollouts,
+        beside,
+        faults,
+        objectives,
+        limits,
+        presets,
+        resolved,
+    }
 }
 
 impl<'a> Lower<'a> {
@@ -119,6 +138,7 @@ impl<'a> Lower<'a> {
             own,
             page: Page::default(),
             cloud: Cloud::of(root),
+            strategy: cloud::tool(root).map(str::to_owned),
             is_kops: cloud::is_kops(root),
             shutdown_grace: Span::ZERO,
             presets: BTreeSet::new(),

@@ -26,6 +26,9 @@ mod page;
 mod plane_records;
 mod pool;
 mod pool_records;
+mod pool_strategy;
+#[cfg(test)]
+mod pool_strategy_tests;
 mod presets;
 mod probe;
 mod record;
@@ -37,6 +40,7 @@ mod service_balancer_records;
 pub mod shipped;
 #[cfg(test)]
 mod shipped_tests;
+mod skew;
 mod strategy;
 #[cfg(test)]
 mod tests;

@@ -4,6 +4,7 @@ use super::cloud::Cloud;
 use super::layout::GroupKeys;
 use super::lower::{Lower, quoted};
 use super::pool_records::{MACHINES, NODE_GROUPS, POOL};
+use super::pool_strategy::{self, ReadStrategy};
 use super::section::{Chosen, Fields};
 use crate::base::Span;
 use crate::config::{Item, Place, Problem, code};
@@ -15,6 +16,7 @@ pub(super) struct ReadPool {
     /// Where its count stands.
     pub(super) count: Place,
     pub(super) nodes: GroupKeys,
+    pub(super) strategy: Option<ReadStrategy>,
 }
 
 /// Names that labels of the masters use.
@@ -33,7 +35,7 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<ReadPool> {
         lower.chose("instances", &machines);
         let groups = NODE_GROUPS.read_or(&reader.optional("group"), lower.cloud.map(Cloud::group));
         lower.chose("node groups", &groups);
-        let place = reader.place();
+        let (place, strategy) = (reader.place(), reader.optional("strategy"));
         reader.finish();
         if let Some(first) = pools.iter().position(|pool| !name.is_empty() && pool.spec.name == name) {
             let problem =
@@ -51,10 +53,11 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<ReadPool> {
         lower.page.lines(&nodes.lines);
         lower.page.table("[node_pool.machine]", &machines.lines());
         lower.page.table("[node_pool.group]", &groups.lines());
+        let strategy = pool_strategy::read(lower, &strategy, fields.values.flag("upgrade"));
         let size = size(lower, &fields, place);
         places.push(name_item.place());
         let spec = PoolSpec { size, ..spec_of(name, &fields, (&machines, lower.shutdown_grace), &groups) };
-        pools.push(ReadPool { spec, nodes, count: fields.given("count").unwrap_or(place) });
+        pools.push(ReadPool { spec, nodes, strategy, count: fields.given("count").unwrap_or(place) });
     }
     pools
 }

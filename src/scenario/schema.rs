@@ -62,7 +62,7 @@ pub(super) fn closed(properties: Json, required: &[&str]) -> Json {
 }
 
 /// The properties of an entry's settings.
-fn properties(entry: &Entry) -> Map<String, Json> {
+pub(super) fn properties(entry: &Entry) -> Map<String, Json> {
     match entry_schema(entry) {
         Json::Object(mut fields) => match fields.remove("properties") {
             Some(Json::Object(properties)) => properties,
@@ -179,6 +179,7 @@ fn name() -> Json {
 fn pool() -> Json {
     let mut more = layout::group();
     more.extend([("name", name()), ("machine", presets(&MACHINES, &[])), ("group", presets(&NODE_GROUPS, &[]))]);
+    more.push(("strategy", super::pool_strategy::schema()));
     section(&POOL, &more, &["name"])
 }
 

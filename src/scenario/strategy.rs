@@ -48,12 +48,17 @@ impl Chosen {
         if has { self.values.span(START.key) } else { Span::ZERO }
     }
 
-    /// Its actor, before the first call.
+    /// The strategy's actor in its initial state. It does not apply `[node_pool.strategy]` tables.
     pub fn actor(&self) -> Box<dyn Actor> {
         let actor = match &self.plan {
             Some(plan) => Box::new(Run::new(plan.clone())) as Box<dyn Actor>,
             None => (self.entry.build)(&self.values),
         };
+        self.for_each_goal(actor)
+    }
+
+    /// Repeats an actor for each version on the way.
+    pub(super) fn for_each_goal(&self, actor: Box<dyn Actor>) -> Box<dyn Actor> {
         if self.goals.is_empty() { actor } else { Box::new(Walk::new(actor, self.goals.clone())) }
     }
 }
@@ -112,6 +117,8 @@ fn known(lower: &Lower<'_>, place: Place, name: &str) -> Option<&'static Strateg
 pub(super) fn replace(root: &mut Table, name: &str, own: &Own, (sources, problems): (&mut Sources, &Diagnostics)) {
     let argument = format!("strategy.name={}", quoted(name));
     let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };
+    let old = super::cloud::tool(root).map(str::to_owned);
+    super::pool_strategy::replace(root, old.as_deref(), name, problems);
     if let (Ok(entry), Some(ValueKind::Table(table))) =
         (own.find_strategy(name), root.get_mut("strategy").map(|value| &mut value.kind))
     {

@@ -64,8 +64,8 @@ pub(super) struct Drivers {
 impl Drivers {
     pub(super) fn new(scenario: &Scenario, world: &mut World) -> Drivers {
         let mut drivers = Drivers::default();
-        drivers.add(scenario.strategy.actor(), None, world);
-        drivers.drivers[0].fresh = Some(scenario.strategy.actor().into());
+        drivers.add(scenario.actor(), None, world);
+        drivers.drivers[0].fresh = Some(scenario.actor().into());
         for (app, asked) in scenario.spec.apps.entries() {
             if let Some(at) = asked.restart_at {
                 drivers.add(Box::new(RolloutRestart::new(app, Time::ZERO + at)), None, world);
@@ -365,6 +365,7 @@ fn reason(why: &NotYet, world: &World) -> String {
         }
         NotYet::Terminating { pod } => format!("pod {} is still terminating", label(*pod).0),
         NotYet::Gate(what) => format!("health check has not passed: {what}"),
+        NotYet::Annotation(why) => why.clone(),
         NotYet::ApiSilent => "the API server is not responding".to_owned(),
         NotYet::Pause => "the upgrade tool is in a timed wait".to_owned(),
         NotYet::Several(part) => part.blocked().iter().map(|why| reason(why, world)).collect::<Vec<_>>().join("; "),

@@ -7,6 +7,8 @@ mod elisions;
 mod existing;
 mod faults;
 mod follow;
+#[cfg(test)]
+mod initial_nodes_tests;
 mod judge;
 pub mod outcome;
 mod record;

@@ -238,7 +238,7 @@ fn upgrade(asks: bool, pools: Stage) -> Vec<Stage> {
     asked.into_iter().chain([managed_control_plane(), pools]).collect()
 }
 
-fn second_pool(values: &Values) -> Plan {
+pub(super) fn second_pool(values: &Values) -> Plan {
     let soak = Finish::Soak {
         span: values.span("final_soak_duration"),
         rollback_after: unless_zero(values, "rollback_after"),

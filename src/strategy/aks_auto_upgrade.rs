@@ -69,7 +69,7 @@ const fn settings() -> [Setting; 12] {
     ]
 }
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn plan(values: &Values) -> Plan {
     let mut plan = rolling(values);
     let one_by_one = |stage: Stage| Stage { together: false, ..stage };
     plan.stages = match values.choice("channel") {

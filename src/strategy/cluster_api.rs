@@ -101,7 +101,7 @@ static SETTINGS: [Setting; 6] = [
     ),
 ];
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn plan(values: &Values) -> Plan {
     let timeout = unless_zero(values, "node_drain_timeout");
     let skip_wait = Some(SkipWait { after: UNREACHABLE, unreachable: true });
     let how = DrainSettings { retry: DRAIN_PASS, look: DRAIN_PASS, timeout, skip_wait, ..DrainSettings::new() };

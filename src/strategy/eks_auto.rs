@@ -10,12 +10,8 @@ use crate::base::Span;
 use crate::config::{Entry, Setting, Values};
 
 /// EKS Auto Mode.
-pub static EKS_AUTO: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
-    build: |values| Box::new(Run::new(plan(values))),
-    target: Target::Needed,
-    hides_etcd: true,
-};
+pub static EKS_AUTO: StrategyEntry =
+    StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
 
 static ENTRY: Entry = Entry {
     name: "eks-auto",
@@ -52,12 +48,13 @@ static SETTINGS: [Setting; 5] = [
     CONTROL_PLANE_TIMEOUT,
 ];
 
-fn plan(values: &Values) -> Plan {
-    let pools = drifted_nodes(Drift {
+pub(super) fn run(values: &Values) -> Run {
+    let drift = Drift {
         pace: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during: None },
         grace: unless_zero(values, "termination_grace_period"),
         command_timeout: values.span("command_timeout"),
-    });
+    };
     let masters = reverting_control_plane(values.span("control_plane_timeout").max(Span::secs(1)));
-    Plan::of(values.span("start"), vec![masters, Stage { delay: NEXT_UPDATE, ..pools }])
+    let pools = Stage { delay: NEXT_UPDATE, ..drifted_nodes(&drift) };
+    Run::new(Plan::of(values.span("start"), vec![masters, pools])).honoring(drift.honors())
 }

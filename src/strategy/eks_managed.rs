@@ -124,7 +124,7 @@ static SETTINGS: [Setting; 7] = [
     ),
 ];
 
-fn plan(values: &Values, grows: bool) -> Plan {
+pub(super) fn plan(values: &Values, grows: bool) -> Plan {
     let most = Amount::up(values.int_or_percent("max_unavailable"));
     let limit = values.span("eviction_limit");
     let how = DrainSettings { timeout: Some(limit), ..DrainSettings::new() };

@@ -62,7 +62,7 @@ static SETTINGS: [Setting; 6] = [
     ),
 ];
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn plan(values: &Values) -> Plan {
     let how = DrainSettings {
         retry: EVICTION_RETRY,
         timeout: Some(values.span("drain_timeout")),

@@ -96,7 +96,7 @@ static SETTINGS: [Setting; 6] = [
     ),
 ];
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn plan(values: &Values) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let ready = node_ready(WATCHES).within(values.span("machine_creation_timeout")).provisions();
     let how = DrainSettings {

@@ -1,5 +1,6 @@
 //! Google Kubernetes Engine in Autopilot mode: surge upgrades that nobody configures.
 
+use super::annotations::Honors;
 use super::entry::{StrategyEntry, Target};
 use super::gke_surge::{DRAIN_LIMIT, LEAVES, WINDOW, on_error};
 use super::machinery::parts::{FORCED, WATCHES, managed_control_plane, node_ready, surge_and, surge_first};
@@ -10,12 +11,8 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 
 /// GKE Autopilot.
-pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
-    build: |values| Box::new(Run::new(plan(values))),
-    target: Target::Needed,
-    hides_etcd: true,
-};
+pub static GKE_AUTOPILOT: StrategyEntry =
+    StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
 
 static ENTRY: Entry = Entry {
     name: "gke-autopilot",
@@ -60,7 +57,7 @@ static SETTINGS: [Setting; 6] = [
     window_lasts("maintenance_window_duration", WINDOW),
 ];
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn run(values: &Values) -> Run {
     let at_once = IntOrPercent::Int(u32::try_from(values.count("nodes_at_once")).unwrap_or(u32::MAX));
     let ready = node_ready(WATCHES).provisions();
     let how = DrainSettings {
@@ -84,5 +81,6 @@ fn plan(values: &Values) -> Plan {
         ..Stage::of("node groups", Groups::Workers, steps)
     };
     let window = daily_window(values, "maintenance_window_start", "maintenance_window_duration", false);
-    Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) }
+    let plan = Plan { window, ..Plan::of(values.span("start"), vec![managed_control_plane(), workers]) };
+    Run::new(plan).honoring(Honors::Autopilot)
 }

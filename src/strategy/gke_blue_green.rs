@@ -99,7 +99,7 @@ static SETTINGS: [Setting; 11] = [
     window_lasts("maintenance_window_duration", WINDOW),
 ];
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn plan(values: &Values) -> Plan {
     let ready = Gate::of(vec![Condition::ExtrasReady], WATCHES).within(values.span("node_timeout")).provisions();
     let soak = values.span("node_pool_soak_duration");
     let finish = Finish::Soak { span: soak, rollback_after: unless_zero(values, "rollback_after") };

@@ -94,7 +94,7 @@ pub(super) fn on_error() -> OnError {
     OnError { api: again, drain: again, ..OnError::all(Action::StopRun) }
 }
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn plan(values: &Values) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let ready = node_ready(WATCHES).within(values.span("node_timeout")).provisions();
     let steps = vec![

@@ -1,5 +1,6 @@
 //! Karpenter: nodes that have drifted from their NodePool are replaced within its disruption budget.
 
+use super::annotations::Honors;
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{WATCHES, managed_control_plane, node_ready};
 use super::machinery::*;
@@ -9,12 +10,8 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::{Bypass, DrainSettings};
 
 /// Karpenter's drift.
-pub static KARPENTER_DRIFT: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
-    build: |values| Box::new(Run::new(plan(values))),
-    target: Target::Needed,
-    hides_etcd: true,
-};
+pub static KARPENTER_DRIFT: StrategyEntry =
+    StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
 
 /// Longest wait between two evictions of one pod; shorter ones come first in the tool. Source: karpenter
 /// pkg/controllers/node/termination/terminator/eviction.go, evictionQueueMaxDelay.
@@ -38,6 +35,8 @@ static ENTRY: Entry = Entry {
               Otherwise the node is removed from load balancers and drained, critical pods last. The drain has no \
               timeout unless terminationGracePeriod is set. In that case, a pod blocked by a PDB is deleted early \
               enough for its own termination grace period to end with the node's.\n\n\
+              A node annotated karpenter.sh/do-not-disrupt is never replaced. A pod with that annotation has the effect \
+              of a blocking PDB.\n\n\
               rollproof launches one replacement per node, whereas Karpenter computes the capacity that the pods need.",
     settings: &SETTINGS,
     sources: &[
@@ -113,6 +112,12 @@ pub(super) struct Drift {
     pub(super) command_timeout: Span,
 }
 
+impl Drift {
+    pub(super) fn honors(&self) -> Honors {
+        if self.grace.is_some() { Honors::BoundedDrift } else { Honors::Drift }
+    }
+}
+
 /// How the termination controller empties a node, within this `terminationGracePeriod` if there is one.
 pub(super) fn termination(grace: Option<Span>) -> Step {
     let how = DrainSettings {
@@ -128,7 +133,7 @@ pub(super) fn termination(grace: Option<Span>) -> Step {
 }
 
 /// All node pools at once, each within its own budget.
-pub(super) fn drifted_nodes(drift: Drift) -> Stage {
+pub(super) fn drifted_nodes(drift: &Drift) -> Stage {
     let ready = node_ready(WATCHES).within(drift.command_timeout).provisions();
     let steps = vec![
         Step::Cordon,
@@ -150,13 +155,14 @@ pub(super) fn drifted_nodes(drift: Drift) -> Stage {
     }
 }
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn run(values: &Values) -> Run {
     let scheduled = Amount::up(values.int_or_percent("scheduled_budget"));
     let during = daily_window(values, "schedule", "duration", false).map(|window| (window, scheduled));
-    let pools = drifted_nodes(Drift {
+    let drift = Drift {
         pace: Pace::Budget { most: Amount::up(values.int_or_percent("budget")), during },
         grace: unless_zero(values, "termination_grace_period"),
         command_timeout: values.span("command_timeout"),
-    });
-    Plan::of(values.span("start"), vec![managed_control_plane(), pools])
+    };
+    let stages = vec![managed_control_plane(), drifted_nodes(&drift)];
+    Run::new(Plan::of(values.span("start"), stages)).honoring(drift.honors())
 }

@@ -1,5 +1,6 @@
 //! Karpenter: nodes that have reached their age are deleted, whatever any budget of disruptions says.
 
+use super::annotations::Honors;
 use super::entry::{StrategyEntry, Target};
 use super::karpenter_drift::{POLLING, termination};
 use super::machinery::parts::{WATCHES, managed_control_plane, node_ready};
@@ -8,12 +9,8 @@ use super::start::START;
 use crate::config::{Entry, Kind, Setting, Values};
 
 /// Karpenter's expiration.
-pub static KARPENTER_EXPIRATION: StrategyEntry = StrategyEntry {
-    entry: &ENTRY,
-    build: |values| Box::new(Run::new(plan(values))),
-    target: Target::Needed,
-    hides_etcd: true,
-};
+pub static KARPENTER_EXPIRATION: StrategyEntry =
+    StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
 
 static ENTRY: Entry = Entry {
     name: "karpenter-expiration",
@@ -50,7 +47,7 @@ static SETTINGS: [Setting; 3] = [
     ),
 ];
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn run(values: &Values) -> Run {
     let launched = Gate::of(Vec::new(), WATCHES);
     let steps = vec![
         Step::Cordon,
@@ -68,5 +65,5 @@ fn plan(values: &Values) -> Plan {
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let pools = pools.at_once(Amount::up(values.int_or_percent("of_one_age")));
-    Plan::of(values.span("start"), vec![managed_control_plane(), pools])
+    Run::new(Plan::of(values.span("start"), vec![managed_control_plane(), pools])).honoring(Honors::Expiration)
 }

@@ -103,7 +103,7 @@ static SETTINGS: [Setting; 10] = [
     ),
 ];
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn plan(values: &Values) -> Plan {
     let mut master = vec![
         // It looks at the API and at the masters' nodes, not at their pods. Source: kubeadm `phases/upgrade/health.go`.
         Step::Gate(Gate {

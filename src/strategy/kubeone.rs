@@ -74,7 +74,7 @@ static SETTINGS: [Setting; 5] = [
     ),
 ];
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn plan(values: &Values) -> Plan {
     let mut master =
         vec![Step::Cordon, Step::Drain(evicts()), Step::Wait(StepPhase::Premarked, values.span("install"))];
     master.extend(swaps());

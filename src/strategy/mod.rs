@@ -7,6 +7,7 @@
 pub mod actor;
 pub mod aks;
 pub mod aks_auto_upgrade;
+mod annotations;
 pub mod baselines;
 pub mod beside;
 mod budgets;
@@ -38,6 +39,7 @@ pub mod microk8s;
 pub mod none;
 pub mod openshift_mco;
 pub mod own_plan;
+pub(crate) mod per_pool;
 pub mod plan_check;
 pub mod rancher;
 pub mod rollout_restart;

@@ -74,7 +74,7 @@ static SETTINGS: [Setting; 4] = [
 
 const DOC: &str = "openshift/machine-config-operator docs/MachineConfigController.md";
 
-fn plan(values: &Values) -> Plan {
+pub(super) fn plan(values: &Values) -> Plan {
     let rolled = |process: MasterProcess| {
         let swap = Swap {
             processes: vec![process],

@@ -80,6 +80,8 @@ pub enum NotYet {
     },
     /// A check of the cluster fails; the text says on what.
     Gate(String),
+    /// An annotation protects a pod or node from the upgrade tool; the text names both.
+    Annotation(String),
     /// The API does not answer.
     ApiSilent,
     /// A fixed wait.

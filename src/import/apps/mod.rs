@@ -11,6 +11,7 @@ pub(super) mod mesh;
 pub(super) mod operated;
 pub(super) mod placement;
 pub(super) mod pod;
+pub(super) mod protection;
 pub(super) mod quotas;
 pub(super) mod rollout;
 pub(super) mod routers;

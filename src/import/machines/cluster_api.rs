@@ -1,12 +1,13 @@
 //! Cluster API: a control plane, its MachineDeployments and MachinePools, or all of them inside a Cluster with a topology.
 //! Source: cluster-api `api/core/v1beta1`, `v1beta2` and `api/controlplane/kubeadm`.
 
+use super::tools::duration;
 use super::{Cluster, Masters, Pool, Strategy, Taint, count_or_share, flags, pairs};
 use crate::import::kinds::Kind;
 use crate::import::naming::Names;
 use crate::import::node::{At, Spot};
 use crate::import::objects::{Object, labels};
-use crate::import::sheet::{Known, Lost, Origin, Row, Table, quoted};
+use crate::import::sheet::{Known, Lost, Origin, Row, Table};
 use crate::import::versions::version;
 
 pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
@@ -14,7 +15,7 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
     let definition = of(Kind::ClusterApi).next();
     let mut names = Names::without(super::nodes::RESERVED);
-    let mut rows = Vec::new();
+    let mut rows: Vec<Row> = Vec::new();
     if let Some(object) = definition {
         let at = object.at;
         cluster.name = Some(Known::taken(object.name.to_owned(), at.get("metadata.name").unwrap_or(at).spot()));
@@ -36,23 +37,29 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
             flags::extra_args(&mut cluster, config.and_then(|config| config.key(component)));
         }
         let surge = ["spec.rollout.strategy.rollingUpdate.maxSurge", "spec.rolloutStrategy.rollingUpdate.maxSurge"];
-        setting(&mut rows, "control_plane_max_surge", surge.iter().find_map(|path| plane.at.get(path)));
+        let given = surge.iter().find_map(|path| plane.at.get(path)).filter(|_| rows.is_empty());
+        rows.extend(given.and_then(|at| {
+            let (key, origin) = ("control_plane_max_surge".to_owned(), Origin::Taken(at.spot()));
+            Some(Row { key, value: count_or_share(at)?, origin })
+        }));
     }
     for group in of(Kind::Machines) {
         versions(&mut cluster, group.at.get("spec.template.spec.version"));
         let mut pool = pool(group.at.get("spec").unwrap_or(group.at), group.name, &mut names);
         machine(&mut pool, group, objects);
         cluster.pools.push(pool);
-        settings(&mut rows, group.at);
     }
     if of(Kind::MachineHealthCheck).next().is_some() {
         cluster.actors.push(health_check(objects));
     }
     if definition.is_some() || !cluster.pools.is_empty() {
-        let name = Known::guessed("cluster-api", "the input contains Cluster API objects");
-        cluster.strategy = Some(Strategy { name, rows });
+        cluster.strategy = Some(Strategy { rows, ..tool() });
     }
     cluster
+}
+
+fn tool() -> Strategy {
+    Strategy::guessed("cluster-api", "the input contains Cluster API objects")
 }
 
 /// The lowest version that any part has: where the upgrade begins.
@@ -81,7 +88,8 @@ fn masters(at: Option<At<'_>>) -> Option<Masters> {
 
 /// A group with `replicas` and perhaps a failure domain, as both forms have them.
 fn pool(at: At<'_>, name: &str, names: &mut Names) -> Pool {
-    let mut pool = Pool::new(&names.give(&[name]), Some(at.spot()));
+    let mut pool = Pool::defined(name, at.spot(), tool(), names);
+    settings(&mut pool, at);
     pool.count = Some(match at.key("replicas").map(|given| (given.whole(), given.spot())) {
         Some((Some(count), spot)) => Known::taken(count.clamp(1, 100_000) as u32, spot),
         Some((None, spot)) => {
@@ -126,35 +134,19 @@ fn machine(pool: &mut Pool, group: &Object<'_>, objects: &[Object<'_>]) {
     pool.of_type(TYPES.iter().find_map(|path| template.at.get(path)));
 }
 
-fn setting(rows: &mut Vec<Row>, key: &str, at: Option<At<'_>>) {
-    let Some(at) = at else { return };
-    let value = count_or_share(at);
-    if let Some(value) = value.filter(|_| !rows.iter().any(|row| row.key == key)) {
-        rows.push(Row { key: key.to_owned(), value, origin: Origin::Taken(at.spot()) });
-    }
-}
-
-/// How a group rolls; the first group that says it speaks for all, because a plan has one set of settings.
-fn settings(rows: &mut Vec<Row>, at: At<'_>) {
-    let either = |new: &str, old: &str| at.get(new).or(at.get(old));
-    let rolling = |field: &str| {
-        either(&format!("spec.rollout.strategy.rollingUpdate.{field}"), &format!("spec.strategy.rollingUpdate.{field}"))
-    };
-    setting(rows, "max_surge", rolling("maxSurge"));
-    setting(rows, "max_unavailable", rolling("maxUnavailable"));
-    let spans = [
-        ("min_ready_seconds", either("spec.template.spec.minReadySeconds", "spec.minReadySeconds")),
-        (
-            "node_drain_timeout",
-            either("spec.template.spec.deletion.nodeDrainTimeoutSeconds", "spec.template.spec.nodeDrainTimeout"),
-        ),
-    ];
-    for (key, at) in spans {
-        let Some((text, spot)) = at.and_then(|at| Some((at.text()?, at.spot()))) else { continue };
-        let written = if text.bytes().all(|b| b.is_ascii_digit()) { format!("{text}s") } else { text.to_owned() };
-        if crate::config::quantity::span(&written).is_ok() && !rows.iter().any(|row| row.key == key) {
-            rows.push(Row { key: key.to_owned(), value: quoted(&written), origin: Origin::Taken(spot) });
-        }
+/// Reads how a group rolls, from a MachineDeployment's `spec` or an entry of a topology, in v1beta2 or v1beta1.
+fn settings(pool: &mut Pool, at: At<'_>) {
+    let strategy = at.get("rollout.strategy").or(at.key("strategy"));
+    let rolling = |field: &str| strategy?.key("rollingUpdate")?.key(field);
+    pool.setting("max_surge", rolling("maxSurge"), count_or_share);
+    pool.setting("max_unavailable", rolling("maxUnavailable"), count_or_share);
+    let of_machine = |path: &str| at.get("template.spec").and_then(|spec| spec.get(path)).or(at.get(path));
+    pool.setting("min_ready_seconds", of_machine("minReadySeconds"), duration);
+    let timeout = of_machine("deletion.nodeDrainTimeoutSeconds").or(of_machine("nodeDrainTimeout"));
+    pool.setting("node_drain_timeout", timeout, duration);
+    if let Some(kind) = strategy.and_then(|strategy| strategy.key("type")).filter(|at| at.text() == Some("OnDelete")) {
+        let reason = "with OnDelete you choose the order and pace, but a rolling update is simulated".to_owned();
+        pool.lost.push(Lost { field: "rolling update type OnDelete".to_owned(), reason, spot: kind.spot() });
     }
 }
 

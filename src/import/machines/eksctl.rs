@@ -1,11 +1,12 @@
 //! eksctl: a ClusterConfig with its node groups. Source: eksctl `pkg/apis/eksctl.io/v1alpha5/types.go`, `defaults.go`.
 
+use super::tools::{self, AUTO_MODE};
 use super::{Cluster, Pool, Strategy, Taint, count_or_share, pairs};
 use crate::import::kinds::Kind;
 use crate::import::naming::Names;
 use crate::import::node::At;
 use crate::import::objects::{Object, labels};
-use crate::import::sheet::{Known, Lost, Origin, Row, quoted};
+use crate::import::sheet::{Known, Lost, quoted};
 use crate::import::versions::version;
 
 pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
@@ -19,35 +20,53 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
         cluster.version = given.text().and_then(version).map(|(version, _)| Known::taken(version, given.spot()));
     }
     let mut names = Names::without(super::nodes::RESERVED);
-    let (own, managed) = (at.list("nodeGroups"), at.list("managedNodeGroups"));
-    cluster.pools = own.chain(managed.clone()).map(|group| pool(at, group, &mut names)).collect();
+    let unmanaged = Strategy::guessed("eksctl", "the ClusterConfig lists the group under nodeGroups");
+    cluster.pools = at.list("nodeGroups").map(|group| pool(at, group, unmanaged.clone(), &mut names)).collect();
+    cluster.pools.extend(at.list("managedNodeGroups").map(|group| managed_pool(at, group, &mut names)));
+    let is_auto = cluster.pools.is_empty() && at.is_set("autoModeConfig.enabled");
     for (field, reason) in [
         ("fargateProfiles", "each Fargate pod runs on its own node, which no upgrade strategy replaces"),
         ("autoModeConfig", "nodes that EKS Auto Mode provisions are not included in the scenario"),
     ] {
-        if let Some(given) = at.get(field) {
+        if let Some(given) = at.get(field).filter(|_| !(is_auto && field == "autoModeConfig")) {
             cluster.lost.push(Lost { field: field.to_owned(), reason: reason.to_owned(), spot: given.spot() });
         }
     }
-    let mut rows = Vec::new();
-    if let Some(config) = managed.filter_map(|group| group.get("updateConfig")).next() {
-        let share = |at: At<'_>| Some(quoted(&format!("{}%", at.whole()?)));
-        let given = config.key("maxUnavailable").and_then(|at| Some((count_or_share(at)?, at)));
-        let given = given.or_else(|| config.key("maxUnavailablePercentage").and_then(|at| Some((share(at)?, at))));
-        rows.extend(given.map(|(value, at)| Row {
-            key: "max_unavailable".to_owned(),
-            value,
-            origin: Origin::Taken(at.spot()),
-        }));
-    }
-    let name = Known::guessed("eks-managed", "the input contains an eksctl ClusterConfig");
-    cluster.strategy = Some(Strategy { name, rows });
+    let without_groups = || match is_auto {
+        true => Strategy::guessed(AUTO_MODE, "the ClusterConfig enables Auto Mode"),
+        false => Strategy::guessed("eks-managed", "the input contains an eksctl ClusterConfig"),
+    };
+    cluster.strategy = Some(tools::of_pools(&cluster.pools).unwrap_or_else(without_groups));
     cluster
 }
 
-fn pool(whole: At<'_>, at: At<'_>, names: &mut Names) -> Pool {
-    let mut pool = Pool::new(&names.give(&[at.text_at("name").unwrap_or("workers")]), Some(at.spot()));
+fn managed_pool(whole: At<'_>, at: At<'_>, names: &mut Names) -> Pool {
+    let is_minimal = at.text_at("updateConfig.updateStrategy") == Some("MINIMAL");
+    let name = if is_minimal { "eks-managed-minimal" } else { "eks-managed" };
+    let tool = Strategy::guessed(name, "the ClusterConfig lists the group under managedNodeGroups");
+    let mut pool = pool(whole, at, tool, names);
+    let percent = |at: At<'_>| at.whole().filter(|it| (1..=100).contains(it)).map(|it| quoted(&format!("{it}%")));
+    match at.get("updateConfig.maxUnavailable") {
+        Some(count) => pool.setting("max_unavailable", Some(count), count_or_share),
+        None => pool.setting("max_unavailable", at.get("updateConfig.maxUnavailablePercentage"), percent),
+    }
+    pool
+}
+
+/// The field that puts a group on Spot Instances, if any.
+fn spot_instances(group: At<'_>) -> Option<At<'_>> {
+    let share = group.get("instancesDistribution.onDemandPercentageAboveBaseCapacity");
+    group.key("spot").filter(|at| at.flag() == Some(true)).or(share.filter(|at| at.whole() != Some(100)))
+}
+
+fn pool(whole: At<'_>, at: At<'_>, tool: Strategy, names: &mut Names) -> Pool {
+    let mut pool = Pool::defined(at.text_at("name").unwrap_or("workers"), at.spot(), tool, names);
+    if let Some(given) = spot_instances(at) {
+        let reason = "Spot Instances can be interrupted at any time; to add such a fault, see `rollproof list faults`";
+        pool.lost.push(Lost { field: "spot".to_owned(), reason: reason.to_owned(), spot: given.spot() });
+    }
     let size = |key: &str| at.key(key).and_then(|at| Some((u32::try_from(at.whole()?).ok()?, at.spot())));
+    pool.max_pods = size("maxPodsPerNode").filter(|(most, _)| *most > 0).map(|(most, spot)| Known::taken(most, spot));
     let (least, most) = (size("minSize"), size("maxSize"));
     let given = size("desiredCapacity").or(least).filter(|(count, _)| *count > 0);
     pool.count = Some(

@@ -1,43 +1,78 @@
-//! Karpenter: a NodePool says which machines there may be, not how many there are. Source: karpenter
-//! `pkg/apis/v1/nodepool.go`.
+//! Karpenter's NodePools. They say which nodes may exist and how they are replaced, but not how many there are.
+//!
+//! Source: karpenter `pkg/apis/v1/nodepool.go`.
 
-use super::{Cluster, Pool, Strategy, Taint, count_or_share, pairs};
+use std::collections::BTreeMap;
+
+use super::tools::{AUTO_MODE, KARPENTER, duration};
+use super::{Cluster, Pool, Strategy, Taint, karpenter_budgets, pairs};
 use crate::import::kinds::Kind;
 use crate::import::naming::Names;
+use crate::import::node::At;
 use crate::import::objects::{Object, labels};
-use crate::import::sheet::{Known, Lost, Origin, Row, quoted};
+use crate::import::quantity::cpu_and_memory;
+use crate::import::sheet::Lost;
 
-pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
-    let mut cluster = Cluster::default();
-    let mut names = Names::without(super::nodes::RESERVED);
-    let mut rows: Vec<Row> = Vec::new();
+/// Adds a pool for each NodePool, unless live Nodes say which pools exist.
+pub(super) fn add_pools(cluster: &mut Cluster, objects: &[Object<'_>]) {
+    if cluster.pools.iter().any(|pool| !pool.nodes.is_empty()) {
+        return;
+    }
+    let taken = cluster.pools.iter().map(|pool| pool.name.as_str());
+    let mut names = Names::without(&taken.chain(super::nodes::RESERVED.iter().copied()).collect::<Vec<_>>());
     for object in objects.iter().filter(|object| object.kind == Kind::NodePool) {
         let at = object.at;
-        let mut pool = Pool::new(&names.give(&[object.name]), Some(at.spot()));
+        let tool = match at.text_at("spec.template.spec.nodeClassRef.group") {
+            Some("eks.amazonaws.com") => Strategy::guessed(AUTO_MODE, "the NodePool has an EKS Auto Mode NodeClass"),
+            Some(_) | None => Strategy::guessed(KARPENTER, "the input contains a Karpenter NodePool"),
+        };
+        let mut pool = Pool::defined(object.name, at.spot(), tool, &mut names);
         let mut all = pairs(labels(at, "spec.template.metadata.labels").into_iter());
         all.push(("karpenter.sh/nodepool".to_owned(), object.name.to_owned()));
         pool.labels = Some(all);
         pool.taints = Taint::all(at, "spec.template.spec.taints");
-        if let Some(limits) = at.get("spec.limits") {
-            let reason = "NodePool limits are ignored; a real upgrade waits if it needs more capacity than they allow"
-                .to_owned();
-            pool.lost.push(Lost { field: "spec.limits".to_owned(), reason, spot: limits.spot() });
-        }
         cluster.pools.push(pool);
-        let budget = at.list("spec.disruption.budgets").filter(|budget| budget.key("schedule").is_none());
-        let budget = budget.filter_map(|budget| budget.key("nodes")).next();
-        let value = budget.and_then(|at| Some(("budget", count_or_share(at)?, at)));
-        let grace = at.get("spec.template.spec.terminationGracePeriod");
-        let grace = grace.and_then(|at| Some(("termination_grace_period", quoted(at.text()?), at)));
-        for (key, value, at) in value.into_iter().chain(grace) {
-            if !rows.iter().any(|row| row.key == key) {
-                rows.push(Row { key: key.to_owned(), value, origin: Origin::Taken(at.spot()) });
-            }
+    }
+}
+
+/// Gives each of Karpenter's pools the settings of the NodePool that its nodes' label names. Every pool must have its
+/// node count. One NodePool can be several pools, because live nodes are also grouped by the labels that pods select.
+pub(in crate::import) fn settings(pools: &mut [Pool], objects: &[Object<'_>]) {
+    let definitions = objects.iter().filter(|object| object.kind == Kind::NodePool);
+    let definitions: BTreeMap<&str, At<'_>> = definitions.map(|object| (object.name, object.at)).collect();
+    let mut by_name: BTreeMap<String, Vec<&mut Pool>> = BTreeMap::new();
+    for pool in pools.iter_mut().filter(|pool| matches!(pool.tool_name(), Some(KARPENTER | AUTO_MODE))) {
+        by_name.entry(pool.group.clone().unwrap_or_default()).or_default().push(pool);
+    }
+    for (name, mut parts) in by_name {
+        let definition = definitions.get(name.as_str()).copied();
+        let nodes = parts.iter().filter_map(|pool| pool.count.as_ref()).map(|count| count.value).sum();
+        let budgets = karpenter_budgets::read(definition, nodes, parts.len() > 1);
+        let limits = definition.and_then(|at| at.get("spec.limits")).filter(|limits| may_bind(*limits, &parts));
+        for pool in &mut parts {
+            pool.tool.iter_mut().for_each(|tool| tool.rows.clone_from(&budgets.rows));
+            let grace = definition.and_then(|at| at.get("spec.template.spec.terminationGracePeriod"));
+            pool.setting("termination_grace_period", grace, duration);
         }
+        let Some(first) = parts.first_mut() else { continue };
+        first.lost.extend(budgets.lost);
+        let reason = "NodePool limits are ignored; a real upgrade waits if it needs more capacity than they allow";
+        first.lost.extend(limits.map(|at| Lost {
+            field: "spec.limits".to_owned(),
+            reason: reason.to_owned(),
+            spot: at.spot(),
+        }));
     }
-    if !cluster.pools.is_empty() {
-        let name = Known::guessed("karpenter-drift", "the input contains a Karpenter NodePool");
-        cluster.strategy = Some(Strategy { name, rows });
-    }
-    cluster
+}
+
+/// Whether a NodePool's limits could refuse a replacement node. They cannot if every node fits twice.
+fn may_bind(limits: At<'_>, parts: &[&mut Pool]) -> bool {
+    let (cpu, memory) = cpu_and_memory(Some(limits));
+    let needed = |size: fn(&Pool) -> Option<u32>| -> u64 {
+        let of_pool = |pool: &Pool| Some(2 * u64::from(pool.count.as_ref()?.value) * u64::from(size(pool)?));
+        parts.iter().filter_map(|pool| of_pool(pool)).sum()
+    };
+    limits.entries().count() > cpu.iter().chain(&memory).count()
+        || cpu.is_some_and(|limit| u64::from(limit) < needed(|pool| Some(pool.cpu.as_ref()?.value)))
+        || memory.is_some_and(|limit| u64::from(limit) < needed(|pool| Some(pool.memory.as_ref()?.value)))
 }

@@ -1,11 +1,16 @@
 //! kind: a cluster in containers, by the roles of its nodes. Source: kind `pkg/apis/config/v1alpha4/types.go`.
 
-use super::{Cluster, Masters, Pool, Strategy};
+use super::{Allocatable, Cluster, Masters, Pool, Strategy};
 use crate::import::kinds::Kind;
 use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::sheet::Known;
 use crate::import::versions::of_image;
+
+/// Allocatable millicores of a node on a small host. An estimate.
+const NODE_CPU: u32 = 1000;
+/// Allocatable MiB of such a node. An estimate.
+const NODE_MEMORY: u32 = 2000;
 
 pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
@@ -15,8 +20,9 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
         |role: &str| nodes.iter().filter(|node| node.text_at("role").unwrap_or("control-plane") == role).count() as u32;
     let (masters, workers) = (of("control-plane").max(1), of("worker"));
     let spot = object.at.get("nodes").unwrap_or(object.at).spot();
-    // Its nodes share a host; a core and 2 GiB each is what small ones leave.
-    let schedulable = (workers == 0).then_some((spot, 1000, 2000));
+    let reason = "kind nodes share one host, whose size is not in the input";
+    let (cpu, memory) = (Known::guessed(NODE_CPU, reason), Known::guessed(NODE_MEMORY, reason));
+    let schedulable = (workers == 0).then_some(Allocatable { spot, cpu, memory });
     cluster.masters = Some(Masters { count: Known::taken(masters, spot), zones: None, schedulable });
     if workers > 0 {
         let mut pool = Pool::new("workers", Some(spot));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::tools::KARPENTER;
 use super::{Cluster, Masters, Pool, Strategy, Taint, count_or_share, flags, pairs};
 use crate::import::kinds::Kind;
 use crate::import::naming::Names;
@@ -9,6 +10,9 @@ use crate::import::node::{At, Spot};
 use crate::import::objects::{Object, labels};
 use crate::import::sheet::{Known, Lost, Origin, Row, Table, quoted};
 use crate::import::versions::version;
+
+/// The node label that names an instance group.
+const GROUP_LABEL: &str = "kops.k8s.io/instancegroup";
 
 pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     let mut cluster = Cluster::default();
@@ -18,8 +22,16 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
         whole(&mut cluster, object);
     }
     if definition.is_none() && groups.is_empty() {
+        let is_kops_node = |object: &Object<'_>| {
+            object.kind == Kind::Node && object.labels().iter().any(|(key, _)| *key == GROUP_LABEL)
+        };
+        if objects.iter().any(is_kops_node) {
+            let tool = Strategy::guessed("kops", "the nodes have kOps instance group labels");
+            cluster.strategy = Some(Strategy { rows: without_surge(None, objects).into_iter().collect(), ..tool });
+        }
         return cluster;
     }
+    let tool = Strategy::guessed(era(&cluster), "the input contains a kOps Cluster or InstanceGroup");
     let mut masters: Vec<&Object<'_>> = Vec::new();
     let mut names = Names::without(super::nodes::RESERVED);
     for group in groups {
@@ -29,11 +41,11 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
             Some("APIServer") => {
                 lose(&mut cluster, "role: APIServer", "dedicated API server nodes are not supported", group.at.spot())
             }
-            Some(_) | None => cluster.pools.push(pool(group, &names.give(&[group.name]))),
+            Some(_) | None => cluster.pools.push(pool(group, &tool, &mut names)),
         }
     }
     cluster.masters = masters_of(&masters).or(cluster.masters);
-    cluster.strategy = Some(strategy(&cluster, definition));
+    cluster.strategy = Some(Strategy { rows: cluster_settings(&mut cluster, &tool, definition, objects), ..tool });
     cluster
 }
 
@@ -93,9 +105,13 @@ fn masters_of(groups: &[&Object<'_>]) -> Option<Masters> {
     })
 }
 
-fn pool(group: &Object<'_>, name: &str) -> Pool {
+fn pool(group: &Object<'_>, tool: &Strategy, names: &mut Names) -> Pool {
     let at = group.at;
-    let mut pool = Pool::new(name, Some(at.spot()));
+    let mut pool = Pool::defined(group.name, at.spot(), tool.clone(), names);
+    rolling_update(&mut pool, at);
+    if at.text_at("spec.manager") == Some("Karpenter") {
+        pool.tool = Some(Strategy::guessed(KARPENTER, "the instance group is managed by Karpenter"));
+    }
     let size = |key: &str| at.get(key).and_then(|at| Some((u32::try_from(at.whole()?).ok()?, at.spot())));
     let (least, most) = (size("spec.minSize"), size("spec.maxSize"));
     pool.count = match least {
@@ -113,7 +129,7 @@ fn pool(group: &Object<'_>, name: &str) -> Pool {
     pool.zones = given.map(|given| Known::taken(zones(at).len().max(1) as u32, given.spot()));
     pool.of_type(at.get("spec.machineType"));
     let mut all = pairs(labels(at, "spec.nodeLabels").into_iter());
-    all.push(("kops.k8s.io/instancegroup".to_owned(), group.name.to_owned()));
+    all.push((GROUP_LABEL.to_owned(), group.name.to_owned()));
     pool.labels = Some(all);
     pool.taints = Taint::all(at, "spec.taints");
     let mut lose = |field: &str, reason: &str| {
@@ -129,25 +145,50 @@ fn pool(group: &Object<'_>, name: &str) -> Pool {
     pool
 }
 
-/// kops of those years waited and drained in other ways. Source: the presets' own sources.
-fn strategy(cluster: &Cluster, definition: Option<&Object<'_>>) -> Strategy {
-    let version = cluster.version.as_ref().map(|known| known.value);
-    let name = match version {
+/// The strategy for the kOps releases that support the cluster's version.
+fn era(cluster: &Cluster) -> &'static str {
+    match cluster.version.as_ref().map(|known| known.value) {
         Some(version) if !version.at_least(1, 13) => "kops-2018",
         Some(version) if !version.at_least(1, 16) => "kops-1.15",
         Some(_) | None => "kops",
-    };
-    let mut rows = Vec::new();
-    let rolling = definition.and_then(|object| object.at.get("spec.rollingUpdate"));
-    let keys = [
-        ("maxSurge", "max_surge"),
-        ("maxUnavailable", "max_unavailable"),
-        ("drainAndTerminate", "drain_and_terminate"),
-    ];
-    for (field, key) in keys.into_iter().filter(|_| name == "kops") {
-        let Some(at) = rolling.and_then(|rolling| rolling.key(field)) else { continue };
-        let value = count_or_share(at).or_else(|| at.flag().map(|flag| flag.to_string()));
-        rows.extend(value.map(|value| Row { key: key.to_owned(), value, origin: Origin::Taken(at.spot()) }));
     }
-    Strategy { name: Known::guessed(name, "the input contains a kOps Cluster or InstanceGroup"), rows }
+}
+
+/// Reads `spec.rollingUpdate` of a Cluster or an InstanceGroup. The older releases have no such field.
+fn rolling_update(pool: &mut Pool, at: At<'_>) {
+    let Some(rolling) = at.get("spec.rollingUpdate").filter(|_| pool.tool_name() == Some("kops")) else { return };
+    pool.setting("max_surge", rolling.key("maxSurge"), count_or_share);
+    pool.setting("max_unavailable", rolling.key("maxUnavailable"), count_or_share);
+    pool.setting("drain_and_terminate", rolling.key("drainAndTerminate"), |at| at.flag().map(|flag| flag.to_string()));
+}
+
+/// The defaults for all instance groups. kOps surges by default only on AWS. Source: kops
+/// `pkg/instancegroups/settings.go`, `resolveSettings`.
+fn cluster_settings(
+    cluster: &mut Cluster,
+    tool: &Strategy,
+    definition: Option<&Object<'_>>,
+    objects: &[Object<'_>],
+) -> Vec<Row> {
+    let mut defaults = Pool { tool: Some(tool.clone()), ..Pool::new("", None) };
+    if let Some(object) = definition {
+        rolling_update(&mut defaults, object.at);
+    }
+    cluster.lost.append(&mut defaults.lost);
+    let mut rows = defaults.tool.map_or_else(Vec::new, |tool| tool.rows);
+    if !rows.iter().any(|row| row.key == "max_surge") {
+        rows.extend(without_surge(definition, objects).filter(|_| tool.name.value == "kops"));
+    }
+    rows
+}
+
+/// `max_surge = 0`, if the Cluster or else a Node names a cloud other than AWS.
+fn without_surge(definition: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<Row> {
+    let of_node =
+        || objects.iter().filter(|object| object.kind == Kind::Node).find_map(|node| node.at.get("spec.providerID"));
+    let at = definition.and_then(|object| object.at.get("spec.cloudProvider")).or_else(of_node)?;
+    // From v1alpha3 the field is a map with one key.
+    let cloud = at.text().or_else(|| at.entries().next().map(|(name, _)| name))?;
+    let row = Row { key: "max_surge".to_owned(), value: "0".to_owned(), origin: Origin::Taken(at.spot()) };
+    (!cloud.starts_with("aws")).then_some(row)
 }

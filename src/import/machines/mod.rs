@@ -6,16 +6,23 @@ mod cluster_api;
 mod eksctl;
 mod flags;
 mod karpenter;
+mod karpenter_budgets;
 mod kind;
 mod kops;
 mod kubeadm;
+mod named_nodes;
 mod nodes;
+mod provider;
 mod static_pods;
+mod tools;
 
+pub(super) use karpenter::settings as karpenter_settings;
 pub(super) use nodes::LiveNode;
 pub(super) use static_pods::is_static;
+pub(super) use tools::are_related;
 
 use super::machine_size::machine_size;
+use super::naming::Names;
 use super::node::{At, Spot};
 use super::objects::Object;
 use super::sheet::{Known, Lost, Row, Table, quoted};
@@ -44,8 +51,19 @@ pub(super) struct Cluster {
 pub(super) struct Masters {
     pub(super) count: Known<u32>,
     pub(super) zones: Option<Known<u32>>,
-    /// What pods may ask for, where they run apps, too.
-    pub(super) schedulable: Option<(Spot, u32, u32)>,
+    /// `None` if the control-plane nodes run no workloads.
+    pub(super) schedulable: Option<Allocatable>,
+}
+
+/// The allocatable resources of a control-plane node that runs workloads.
+#[derive(Clone, Debug)]
+pub(super) struct Allocatable {
+    /// Where the input shows that it runs workloads.
+    pub(super) spot: Spot,
+    /// Millicores.
+    pub(super) cpu: Known<u32>,
+    /// MiB.
+    pub(super) memory: Known<u32>,
 }
 
 /// A group of workers.
@@ -54,6 +72,12 @@ pub(super) struct Pool {
     pub(super) name: String,
     /// What it was made from; `None`: no file tells of it.
     pub(super) named: Option<Spot>,
+    /// The provider's name for it, which matches live nodes with their definition.
+    pub(super) group: Option<String>,
+    /// The tool that upgrades it, with the settings that the input gives for this pool.
+    pub(super) tool: Option<Strategy>,
+    /// Further keys of its table.
+    pub(super) rows: Vec<Row>,
     /// `None`: as many as the pods need.
     pub(super) count: Option<Known<u32>>,
     pub(super) zones: Option<Known<u32>>,
@@ -73,7 +97,7 @@ pub(super) struct Pool {
     pub(super) lost: Vec<Lost>,
 }
 
-/// Who upgrades the cluster, with the settings that the files give.
+/// An upgrade tool, with the settings that the input gives.
 #[derive(Clone, Debug)]
 pub(super) struct Strategy {
     pub(super) name: Known<&'static str>,
@@ -91,6 +115,9 @@ impl Pool {
         Pool {
             name: name.to_owned(),
             named,
+            group: None,
+            tool: None,
+            rows: Vec::new(),
             count: None,
             zones: None,
             cpu: None,
@@ -103,6 +130,11 @@ impl Pool {
             unbalanced: None,
             lost: Vec::new(),
         }
+    }
+
+    /// A pool that an object defines under the name `group`.
+    fn defined(group: &str, spot: Spot, tool: Strategy, names: &mut Names) -> Pool {
+        Pool { group: Some(group.to_owned()), tool: Some(tool), ..Pool::new(&names.give(&[group]), Some(spot)) }
     }
 
     /// The size that the name of a machine's type tells.
@@ -156,31 +188,36 @@ pub(super) fn cluster(objects: &[Object<'_>]) -> Cluster {
         eksctl::read(objects),
         kind::read(objects),
         kubeadm::read(objects),
-        karpenter::read(objects),
     ];
     let mut cluster = sources.into_iter().fold(Cluster::default(), Cluster::filled);
+    karpenter::add_pools(&mut cluster, objects);
+    named_nodes::fill(&mut cluster, objects);
+    cluster.strategy = cluster.strategy.or_else(|| tools::of_pools(&cluster.pools));
+    if !cluster.master_nodes.is_empty() || static_pods::has_api_server(objects) {
+        tools::self_hosted(&mut cluster);
+    }
     autoscaler::scale(&mut cluster, objects);
     cluster
 }
 
 impl Cluster {
-    /// With what another source adds.
+    /// Adds what a less authoritative source knows.
     fn filled(mut self, other: Cluster) -> Cluster {
         self.name = self.name.or(other.name);
         self.version = self.version.or(other.version);
         self.masters = self.masters.or(other.masters);
         self.master_nodes.extend(other.master_nodes);
-        // A definition beside live nodes tells how they are upgraded, not which there are.
+        // Live nodes say which pools exist. A definition beside them says only how they are upgraded.
+        let known = self.strategy.take().or_else(|| other.strategy.as_ref().and(tools::of_pools(&self.pools)));
+        self.strategy = match (known, other.strategy) {
+            (Some(known), Some(found)) if tools::are_related(known.name.value, found.name.value) => Some(found),
+            (Some(known), Some(found)) if known.name.value == tools::KARPENTER => Some(found),
+            (known, found) => known.or(found),
+        };
         if self.pools.is_empty() {
             self.pools = other.pools;
-        }
-        let told = |strategy: &Strategy| !strategy.rows.is_empty();
-        match (&self.strategy, other.strategy) {
-            (None, found) => self.strategy = found,
-            (Some(known), Some(found)) if !told(known) && found.name.value == known.name.value => {
-                self.strategy = Some(found)
-            }
-            (Some(_), _) => {}
+        } else {
+            tools::adopt(&mut self, &other.pools);
         }
         for row in other.settings {
             if !self.settings.iter().any(|known| known.key == row.key) {

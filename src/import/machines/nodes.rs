@@ -1,8 +1,9 @@
-//! Live nodes to masters and pools. Which pool a node belongs to its provider has written on it.
+//! Groups Node objects into the control plane and node pools.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Cluster, Masters, Pool, Strategy, Taint, is_static, pairs};
+use super::static_pods::{api_server_nodes, requests};
+use super::{Allocatable, Cluster, Masters, Pool, Taint, is_static, pairs, provider};
 use crate::base::Version;
 use crate::config::selector::{HOSTNAME, NODE_NAME};
 use crate::import::apps::placement::node_terms;
@@ -14,43 +15,13 @@ use crate::import::quantity::cpu_and_memory;
 use crate::import::sheet::{Known, Lost};
 use crate::import::versions::version;
 
-/// Labels that name a node's pool, and the strategy that goes with the provider. Sources: the providers' documentation
-/// of node labels; kops `pkg/nodelabels`; karpenter `pkg/apis/v1/labels.go`.
-const POOL_LABELS: [(&str, &str, &str); 13] = [
-    ("karpenter.sh/nodepool", "karpenter-drift", "the nodes have Karpenter labels"),
-    ("karpenter.sh/provisioner-name", "karpenter-drift", "the nodes have Karpenter labels"),
-    ("eks.amazonaws.com/nodegroup", "eks-managed", "the nodes have EKS node group labels"),
-    ("alpha.eksctl.io/nodegroup-name", "eks-managed", "the nodes have eksctl labels"),
-    ("cloud.google.com/gke-nodepool", "gke-surge", "the nodes have GKE node pool labels"),
-    ("kubernetes.azure.com/agentpool", "aks-rolling", "the nodes have AKS node pool labels"),
-    ("agentpool", "aks-rolling", "the nodes have AKS node pool labels"),
-    ("kops.k8s.io/instancegroup", "kops", "the nodes have kOps instance group labels"),
-    ("worker.gardener.cloud/pool", "gardener-mcm", "the nodes have Gardener labels"),
-    (
-        "doks.digitalocean.com/node-pool",
-        "gke-surge",
-        "the nodes have DigitalOcean labels, and its surge upgrades resemble GKE's",
-    ),
-    ("node-pool", "", ""),
-    ("nodepool", "", ""),
-    ("node-group", "", ""),
+/// Labels that mark a control-plane node.
+const ROLES: [&str; 4] = [
+    "node-role.kubernetes.io/control-plane",
+    "node-role.kubernetes.io/master",
+    "node-role.kubernetes.io/controlplane",
+    "node.kubernetes.io/microk8s-controlplane",
 ];
-
-/// What else tells who upgrades the nodes: a start of a label or an annotation.
-const MARKS: [(&str, &str, &str); 5] = [
-    ("cluster.x-k8s.io/", "cluster-api", "the nodes have Cluster API annotations"),
-    ("machineconfiguration.openshift.io/", "openshift-mco", "the nodes have OpenShift annotations"),
-    ("plan.upgrade.cattle.io/", "system-upgrade-controller", "the nodes have system-upgrade-controller labels"),
-    (
-        "oci.oraclecloud.com/",
-        "gke-surge",
-        "the nodes have OKE labels, and OKE creates each replacement node first, as GKE does",
-    ),
-    ("kubeadm.alpha.kubernetes.io/", "kubeadm", "the nodes have kubeadm annotations"),
-];
-
-const ROLES: [&str; 3] =
-    ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master", "node-role.kubernetes.io/controlplane"];
 
 /// A node that the input names.
 #[derive(Clone, Debug)]
@@ -67,6 +38,8 @@ pub(in crate::import) struct LiveNode {
     pub(in crate::import) max_pods: Option<u32>,
     pub(in crate::import) version: Option<Version>,
     pub(in crate::import) cordoned: bool,
+    /// It has the annotation `karpenter.sh/do-not-disrupt`.
+    pub(in crate::import) do_not_disrupt: bool,
     pub(in crate::import) spot: Spot,
 }
 
@@ -94,12 +67,6 @@ impl<'a> Machine<'a> {
     }
     fn instance_type(&self) -> Option<&'a str> {
         self.label("node.kubernetes.io/instance-type").or_else(|| self.label("beta.kubernetes.io/instance-type"))
-    }
-    fn pool(&self) -> Option<&'a str> {
-        POOL_LABELS
-            .iter()
-            .find_map(|(label, ..)| self.label(label))
-            .or_else(|| self.object.annotation("cluster.x-k8s.io/owner-name"))
     }
     fn spot(&self) -> Spot {
         self.object.at.spot()
@@ -134,6 +101,7 @@ impl<'a> Machine<'a> {
             max_pods: self.max_pods(),
             version: kubelet(self).map(|known| known.value),
             cordoned: self.object.at.is_set("spec.unschedulable"),
+            do_not_disrupt: self.object.annotation("karpenter.sh/do-not-disrupt") == Some("true"),
             spot: self.spot(),
         }
     }
@@ -154,7 +122,9 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
             object: *object,
         })
         .collect();
-    let (masters, workers): (Vec<Machine<'_>>, Vec<Machine<'_>>) = nodes.into_iter().partition(Machine::is_master);
+    let api_servers = api_server_nodes(objects);
+    let is_master = |node: &Machine<'_>| node.is_master() || api_servers.contains(node.object.name);
+    let (masters, workers): (Vec<Machine<'_>>, Vec<Machine<'_>>) = nodes.into_iter().partition(is_master);
     let mut cluster = Cluster {
         masters: masters_of(&masters),
         pools: pools(&workers, &selected_keys(objects)),
@@ -163,7 +133,7 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     cluster.master_nodes = masters.iter().map(Machine::live).collect();
     let all = || masters.iter().chain(&workers);
     cluster.version = all().filter_map(kubelet).max_by_key(|known| known.value);
-    cluster.strategy = all().find_map(strategy);
+    cluster.strategy = masters.iter().find_map(|node| provider::tool(&node.object));
     for node in all().filter(|node| !node.is_ready()) {
         let reason =
             format!("node {} is not Ready, but is simulated as healthy; repair or remove it", node.object.name);
@@ -177,40 +147,11 @@ fn kubelet(node: &Machine<'_>) -> Option<Known<Version>> {
     Some(Known::taken(version(at.text()?)?.0, at.spot()))
 }
 
-fn strategy(node: &Machine<'_>) -> Option<Strategy> {
-    let by_pool = POOL_LABELS.iter().find(|(label, name, _)| !name.is_empty() && node.label(label).is_some());
-    let has = |start: &str| {
-        let annotated = node.object.at.get("metadata.annotations").into_iter().flat_map(At::entries);
-        node.labels.iter().map(|(key, _)| *key).chain(annotated.map(|(key, _)| key)).any(|key| key.starts_with(start))
-    };
-    let kubelet = node.object.at.text_at("status.nodeInfo.kubeletVersion").unwrap_or_default();
-    let image = node.object.at.text_at("status.nodeInfo.osImage").unwrap_or_default();
-    if let Some((_, name, reason)) = by_pool {
-        Some(Strategy::guessed(name, reason))
-    } else if kubelet.contains("+k3s") || kubelet.contains("+rke2") {
-        Some(Strategy::guessed("system-upgrade-controller", "the kubelet version indicates k3s or RKE2"))
-    } else if image.starts_with("Talos") {
-        Some(Strategy::guessed("talos-k8s", "the nodes run Talos"))
-    } else if kubelet.contains("-eks-") {
-        Some(Strategy::guessed("eks-managed", "the kubelet version indicates EKS"))
-    } else {
-        MARKS.iter().find(|(start, ..)| has(start)).map(|(_, name, reason)| Strategy::guessed(name, reason))
-    }
-}
-
 /// The millicores and MiB that each static pod requests, by node name.
 fn static_requests<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Vec<(u32, u32)>> {
     let mut by_node: BTreeMap<&str, Vec<(u32, u32)>> = BTreeMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod && is_static(object)) {
-        let requests =
-            pod.at.list("spec.containers").map(|container| cpu_and_memory(container.get("resources.requests")));
-        let add = |(cpu, memory): (u32, u32), (more_cpu, more_memory): (Option<u32>, Option<u32>)| {
-            (cpu.saturating_add(more_cpu.unwrap_or(0)), memory.saturating_add(more_memory.unwrap_or(0)))
-        };
-        by_node
-            .entry(pod.at.text_at("spec.nodeName").unwrap_or_default())
-            .or_default()
-            .push(requests.fold((0, 0), add));
+        by_node.entry(pod.at.text_at("spec.nodeName").unwrap_or_default()).or_default().push(requests(pod));
     }
     by_node
 }
@@ -238,7 +179,10 @@ fn masters_of(nodes: &[Machine<'_>]) -> Option<Masters> {
     Some(Masters {
         count: Known::taken(nodes.len() as u32, first.spot()),
         zones: Some(zones(nodes)),
-        schedulable: open.and_then(|node| Some((node.spot(), room.0?, room.1?))),
+        schedulable: open.and_then(|node| {
+            let spot = node.spot();
+            Some(Allocatable { spot, cpu: Known::taken(room.0?, spot), memory: Known::taken(room.1?, spot) })
+        }),
     })
 }
 
@@ -270,7 +214,7 @@ struct PoolKey<'a> {
 fn pools(nodes: &[Machine<'_>], selected: &BTreeSet<String>) -> Vec<Pool> {
     let mut groups: BTreeMap<PoolKey<'_>, Vec<&Machine<'_>>> = BTreeMap::new();
     for node in nodes {
-        let mut key = PoolKey { name: node.pool(), ..PoolKey::default() };
+        let mut key = PoolKey { name: provider::pool(&node.object), ..PoolKey::default() };
         if key.name.is_none() {
             key.instance_type = node.instance_type();
             key.taints = node.taints.iter().filter(|taint| !is_passing(taint)).cloned().collect();
@@ -299,6 +243,8 @@ fn is_passing(taint: &Taint) -> bool {
 fn pool(name: &str, nodes: &[&Machine<'_>]) -> Pool {
     let mut pool = Pool::new(name, nodes.first().map(|node| node.spot()));
     let Some(first) = nodes.first() else { return pool };
+    pool.group = provider::pool(&first.object).map(str::to_owned);
+    pool.tool = nodes.iter().find_map(|node| provider::tool(&node.object));
     pool.count = Some(Known::taken(nodes.len() as u32, first.spot()));
     let all: BTreeSet<&str> = nodes.iter().filter_map(|node| node.zone()).collect();
     pool.zones = Some(match all.len() {

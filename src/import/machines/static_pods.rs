@@ -1,9 +1,12 @@
-//! The control plane's own pods in a live dump: the best witness of versions and flags.
+//! Static pods. Those of the control plane are the best source of its versions and flags.
+
+use std::collections::BTreeSet;
 
 use super::{Cluster, flags};
 use crate::import::kinds::Kind;
 use crate::import::node::At;
 use crate::import::objects::Object;
+use crate::import::quantity::cpu_and_memory;
 use crate::import::sheet::{Known, quoted};
 use crate::import::versions::of_image;
 
@@ -33,14 +36,52 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     cluster
 }
 
-/// Whether a pod is one of a master's own.
-fn is_control_plane(object: &Object<'_>) -> bool {
-    const COMPONENTS: [&str; 4] = ["kube-apiserver-", "kube-controller-manager-", "kube-scheduler-", "etcd-"];
-    let named = COMPONENTS.iter().any(|start| object.name.starts_with(start));
-    object.kind == Kind::Pod && object.namespace == "kube-system" && named && is_static(object)
+/// The control plane's components. A static pod is named after one, and its mirror pod also after its node.
+const CONTROL_PLANE: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"];
+/// Other programs that installers run as static pods.
+const HELPERS: [&str; 2] = ["kube-proxy", "kube-vip"];
+
+fn is_named(pod: &Object<'_>, component: &str) -> bool {
+    pod.name.strip_prefix(component).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
 }
 
-/// Whether a kubelet made a pod from a file of its own.
-pub(in crate::import) fn is_static(object: &Object<'_>) -> bool {
-    object.annotation("kubernetes.io/config.mirror").is_some() || object.owner().is_some_and(|(kind, _)| kind == "Node")
+fn is_system_pod(object: &Object<'_>, components: &[&str]) -> bool {
+    object.kind == Kind::Pod && object.namespace == "kube-system" && components.iter().any(|it| is_named(object, it))
+}
+
+fn is_control_plane(object: &Object<'_>) -> bool {
+    is_system_pod(object, &CONTROL_PLANE) && is_static(object)
+}
+
+fn is_api_server(object: &Object<'_>) -> bool {
+    is_system_pod(object, &["kube-apiserver"]) && is_static(object)
+}
+
+/// Whether the input has an API server's static pod, which no managed control plane shows.
+pub(super) fn has_api_server(objects: &[Object<'_>]) -> bool {
+    objects.iter().any(is_api_server)
+}
+
+/// The names of the nodes that run an API server.
+pub(super) fn api_server_nodes<'a>(objects: &[Object<'a>]) -> BTreeSet<&'a str> {
+    objects.iter().filter(|object| is_api_server(object)).filter_map(|pod| pod.at.text_at("spec.nodeName")).collect()
+}
+
+/// Whether a kubelet runs a pod from a file: the object is a mirror pod, or the manifest of a well-known static pod.
+pub(in crate::import) fn is_static(pod: &Object<'_>) -> bool {
+    let is_from_file = matches!(pod.annotation("kubernetes.io/config.source"), Some("file" | "http"));
+    let is_well_known = || {
+        let is_system = is_system_pod(pod, &CONTROL_PLANE) || is_system_pod(pod, &HELPERS);
+        is_system && pod.at.is_set("spec.hostNetwork")
+    };
+    let by_owner = pod.owner().map_or_else(is_well_known, |(kind, _)| kind == "Node");
+    pod.annotation("kubernetes.io/config.mirror").is_some() || is_from_file || by_owner
+}
+
+/// The millicores and MiB that a pod's containers request.
+pub(super) fn requests(pod: &Object<'_>) -> (u32, u32) {
+    let all = pod.at.list("spec.containers").map(|container| cpu_and_memory(container.get("resources.requests")));
+    all.fold((0, 0), |(cpu, memory): (u32, u32), (more_cpu, more_memory)| {
+        (cpu.saturating_add(more_cpu.unwrap_or(0)), memory.saturating_add(more_memory.unwrap_or(0)))
+    })
 }

@@ -3,6 +3,7 @@
 mod apps;
 mod cluster;
 mod forms;
+mod tools;
 mod users;
 
 use super::{Files, Imported, Options, Wanted, import};

@@ -126,7 +126,7 @@ impl<'k> Compiler<'k> {
             };
             let profile = self.profile(&own_labels, &[&taints[..], &node.taints].concat(), own_capacity);
             let (name, version, cordoned) = (node.name.name.clone(), node.version, node.cordoned);
-            nodes.push(InitialNode { name, zone, version, cordoned, profile });
+            nodes.push(InitialNode { name, zone, version, cordoned, do_not_disrupt: node.do_not_disrupt, profile });
             labels.push((zone, own_labels));
         }
         let zones: BTreeSet<ZoneId> = match keys.nodes.iter().any(|node| node.zone.is_some()) {
@@ -225,6 +225,8 @@ impl<'k> Compiler<'k> {
             tolerates_not_ready: tolerates("node.kubernetes.io/not-ready", "NoSchedule"),
             tolerates_unreachable: tolerates("node.kubernetes.io/unreachable", "NoExecute"),
             never_preempts: !keys.preempts,
+            do_not_disrupt: keys.do_not_disrupt,
+            safe_to_evict: keys.safe_to_evict,
             rules,
             is_awaited: false,
             pods: self.initial_pods(id, keys),

@@ -37,6 +37,7 @@ pub(super) struct NodeKeys {
     pub(super) max_pods: Option<u32>,
     pub(super) version: Option<Version>,
     pub(super) cordoned: bool,
+    pub(super) do_not_disrupt: bool,
 }
 
 impl GroupKeys {
@@ -63,6 +64,7 @@ fn node(mut reader: Reader<'_>) -> Option<NodeKeys> {
     let max_pods = reader.optional("max_pods").u32(0..=PODS_MAX);
     let version = reader.optional("version").version();
     let cordoned = reader.optional("cordoned").bool().unwrap_or(false);
+    let do_not_disrupt = reader.optional("do_not_disrupt").bool().unwrap_or(false);
     reader.finish();
-    Some(NodeKeys { name: name?, zone, labels, taints, cpu, memory, max_pods, version, cordoned })
+    Some(NodeKeys { name: name?, zone, labels, taints, cpu, memory, max_pods, version, cordoned, do_not_disrupt })
 }

@@ -4,7 +4,7 @@ use super::{Keys, Reference, parsed};
 use crate::config::selector::Selector;
 use crate::config::taint::Toleration;
 use crate::config::{Item, Place, Reader, code};
-use crate::world::spec::Health;
+use crate::world::spec::{DoNotDisrupt, Health};
 
 /// The values of a pod's `state`. `None` is a pod that is not scheduled.
 pub(super) const STATES: [(&str, Option<Health>); 4] = [
@@ -25,6 +25,8 @@ pub(in crate::scenario) struct PodKeys {
     pub(super) tolerations: Vec<Toleration>,
     pub(super) host_ports: Vec<String>,
     pub(super) preempts: bool,
+    pub(super) do_not_disrupt: Option<DoNotDisrupt>,
+    pub(super) safe_to_evict: Option<bool>,
     pub(super) affinity: Vec<TermKeys>,
     pub(super) anti_affinity: Vec<TermKeys>,
     pub(super) spreads: Vec<SpreadKeys>,
@@ -69,6 +71,8 @@ impl PodKeys {
             tolerations: parsed(&keys.get("tolerations")),
             host_ports: keys.get("host_ports").items().iter().filter_map(Item::string).map(str::to_owned).collect(),
             preempts: keys.get("preempts").bool().unwrap_or(true),
+            do_not_disrupt: do_not_disrupt(&keys.get("do_not_disrupt")),
+            safe_to_evict: keys.get("safe_to_evict").bool(),
             affinity: terms(keys.get("pod_affinity")),
             anti_affinity: terms(keys.get("pod_anti_affinity")),
             spreads: keys.get("topology_spread").tables().into_iter().map(spread).collect(),
@@ -82,6 +86,10 @@ impl PodKeys {
     pub(super) fn terms(&self) -> impl Iterator<Item = &TermKeys> {
         self.affinity.iter().chain(&self.anti_affinity).chain(self.spreads.iter().map(|spread| &spread.term))
     }
+}
+
+fn do_not_disrupt(item: &Item<'_>) -> Option<DoNotDisrupt> {
+    if item.is_string() { item.span().map(DoNotDisrupt::For) } else { item.bool()?.then_some(DoNotDisrupt::Always) }
 }
 
 fn term(reader: &mut Reader<'_>) -> TermKeys {

@@ -37,6 +37,10 @@ pub(in crate::scenario) fn group() -> Vec<(&'static str, Json)> {
             "description": "The node's kubelet version, if it differs from cluster.version.from.",
         },
         "cordoned": { "type": "boolean", "default": false, "description": "Whether the node starts out cordoned." },
+        "do_not_disrupt": {
+            "type": "boolean", "default": false,
+            "description": "Whether Karpenter drift skips the node (karpenter.sh/do-not-disrupt).",
+        },
     });
     let nodes = "The nodes that exist before the upgrade. If they name their zones, new nodes launch in those zones, \
                  with the labels that the listed nodes of that zone share.";
@@ -80,7 +84,13 @@ pub(in crate::scenario) fn app() -> Vec<(&'static str, Json)> {
     let preempts = "Whether a Pending pod may preempt pods of lower priority. False is preemptionPolicy: Never.";
     let pods = "The pods that exist before the upgrade, by ordinal for a StatefulSet. A node name stands for a Ready pod \
                 on that node. The scheduler places any remaining replicas.";
+    let do_not_disrupt = "Keeps Karpenter from evicting the pods (karpenter.sh/do-not-disrupt): true, or a duration that \
+                          counts from each pod's creation.";
+    let safe_to_evict = "The annotation cluster-autoscaler.kubernetes.io/safe-to-evict. If false, the cluster autoscaler \
+                         does not remove the pods' nodes, and GKE Autopilot keeps each pod for 7 days.";
     vec![
+        ("do_not_disrupt", json!({ "type": ["boolean", "string"], "default": false, "description": do_not_disrupt })),
+        ("safe_to_evict", json!({ "type": "boolean", "description": safe_to_evict })),
         ("node_selector", strings(selector)),
         ("tolerations", strings(tolerations)),
         ("host_ports", array(&name, ports)),

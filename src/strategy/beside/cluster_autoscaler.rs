@@ -287,10 +287,12 @@ impl ClusterAutoscaler {
         if keeper(node, seen).is_some() || (self.skip_critical && self.has_system_pod(node, seen)) {
             return false;
         }
-        // What its FAQ names among "types of pods that can prevent it from removing a node", with the flags' defaults.
+        // The FAQ's "types of pods that can prevent CA from removing a node". The safe-to-evict annotation overrides them.
         let fixed = |asked: &AppSpec| asked.volume.is_some_and(|volume| volume.on_node);
         let keeps = |asked: &AppSpec| asked.local_data || asked.keeper == Keeper::Nobody || fixed(asked);
-        if apps.iter().any(|app| keeps(&seen.spec.apps[*app])) {
+        let is_safe =
+            |app: &AppId| seen.store().layout().app(*app).safe_to_evict.unwrap_or(!keeps(&seen.spec.apps[*app]));
+        if !apps.iter().all(is_safe) {
             return false;
         }
         let Some(room) = packing.rooms.iter().find(|room| room.node == Some(node)) else { return false };
@@ -305,7 +307,11 @@ impl ClusterAutoscaler {
         let pods = seen.pods_on(node).iter().filter(|pod| !seen.is_of_daemon_set(**pod));
         pods.filter_map(|pod| seen.pod(*pod)).any(|pod| {
             let uncovered = seen.store().budgets_of(pod.app).is_empty();
-            seen.spec.apps[pod.app].critical && uncovered && seen.now < pod.created + self.system_pod_timeout
+            let is_safe = seen.store().layout().app(pod.app).safe_to_evict == Some(true);
+            seen.spec.apps[pod.app].critical
+                && uncovered
+                && !is_safe
+                && seen.now < pod.created + self.system_pod_timeout
         })
     }
 

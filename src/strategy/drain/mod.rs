@@ -20,6 +20,7 @@ mod tests;
 pub use settings::{Attempts, Bypass, DrainSettings, EVICT_RETRY, GONE_POLL, SkipWait};
 
 use super::actor::{NotYet, Part, Poll};
+use super::annotations::Honors;
 use super::turn::Turn;
 use super::wait::Held;
 use crate::base::Time;
@@ -142,6 +143,7 @@ impl Drained {
 pub struct Drain {
     node: NodeId,
     settings: Box<DrainSettings>,
+    honors: Honors,
     stage: Stage,
     /// What it waits for since it last looked at its pods.
     rest: Option<Box<Rest>>,
@@ -181,12 +183,17 @@ enum Stage {
 impl Drain {
     /// Cordons the node, then empties it.
     pub fn cordon_first(node: NodeId, settings: DrainSettings) -> Drain {
-        Drain { node, settings: Box::new(settings), stage: Stage::Cordon(None), rest: None }
+        Drain { node, settings: Box::new(settings), honors: Honors::Nothing, stage: Stage::Cordon(None), rest: None }
     }
 
     /// Empties a node that is cordoned already.
     pub fn of_cordoned(node: NodeId, settings: DrainSettings) -> Drain {
-        Drain { node, settings: Box::new(settings), stage: Stage::List, rest: None }
+        Drain { node, settings: Box::new(settings), honors: Honors::Nothing, stage: Stage::List, rest: None }
+    }
+
+    /// Makes the drain spare pods that have these annotations.
+    pub(super) fn honoring(self, honors: Honors) -> Drain {
+        Drain { honors, ..self }
     }
 
     /// Whether a budget still refuses one of its evictions.
@@ -297,7 +304,11 @@ impl Drain {
                         retries.push(poll);
                     }
                 }
-                TaskState::Held | TaskState::Launching { .. } | TaskState::Leaving { .. } | TaskState::Over(_) => {}
+                TaskState::Held
+                | TaskState::Spared(_)
+                | TaskState::Launching { .. }
+                | TaskState::Leaving { .. }
+                | TaskState::Over(_) => {}
             }
         }
         let part = held.shared();
@@ -350,8 +361,11 @@ impl Drain {
                 }
                 Some(Bypass::GraceBeforeDeadline) | None => Time::NEVER,
             };
-            let held = self.settings.critical_last && app.critical;
-            let state = if held { TaskState::Held } else { TaskState::Launching { at: first } };
+            let state = match self.honors.spares(*pod, turn.seen) {
+                Some(protection) => TaskState::Spared(protection),
+                None if self.settings.critical_last && app.critical => TaskState::Held,
+                None => TaskState::Launching { at: first },
+            };
             Task { pod: *pod, first, retries: 0, bypass, state, gone: false, ticks: Ticks::default() }
         };
         let tasks = pods.iter().map(&mut task).collect();

@@ -4,6 +4,7 @@ use super::DrainError;
 use super::settings::DrainSettings;
 use crate::base::{Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::annotations::Protection;
 use crate::strategy::turn::Turn;
 use crate::strategy::wait::Held;
 use crate::world::ids::{NodeId, PodId};
@@ -40,6 +41,8 @@ pub(super) struct Ticks {
 pub(super) enum TaskState {
     /// It waits for pods that go first.
     Held,
+    /// An annotation protects the pod until the annotation expires or the pod is deleted at `bypass`.
+    Spared(Protection),
     /// The command that asks for the eviction sends it at this moment.
     Launching { at: Time },
     /// An eviction is under way. `known`: the store's revision when it was tried.
@@ -72,6 +75,7 @@ impl Task {
     pub(super) fn is_due(&self, turn: &Turn<'_, '_>) -> bool {
         match self.state {
             TaskState::Held | TaskState::Over(_) => false,
+            TaskState::Spared(protection) => self.gone || protection.until.min(self.bypass) <= turn.now(),
             TaskState::Launching { at } => at <= turn.now(),
             TaskState::Asking { order, .. } => turn.answers_any(order, order),
             TaskState::Refused { .. } => self.ticks.next.min(self.bypass) <= turn.now(),
@@ -84,7 +88,11 @@ impl Task {
         let poll = match self.state {
             TaskState::Refused { .. } => self.retries(settings),
             TaskState::Leaving { since } => gone_poll(since, settings),
-            TaskState::Held | TaskState::Launching { .. } | TaskState::Asking { .. } | TaskState::Over(_) => return,
+            TaskState::Held
+            | TaskState::Spared(_)
+            | TaskState::Launching { .. }
+            | TaskState::Asking { .. }
+            | TaskState::Over(_) => return,
         };
         self.ticks = Ticks { next: poll.from(turn.now()), last: poll.from(deadline) };
     }
@@ -97,10 +105,19 @@ impl Task {
             self.state = self.answered(result, asked, known, now);
         }
         match self.state {
+            TaskState::Spared(_) if self.gone => self.state = TaskState::Over(None),
+            TaskState::Spared(protection) if now >= protection.until.min(self.bypass) => {
+                self.first = now;
+                self.state = ask(self.pod, now >= self.bypass, settings, turn);
+            }
             TaskState::Launching { at } if now >= at => {
                 self.state = ask(self.pod, settings.past_budgets, settings, turn);
             }
-            TaskState::Held | TaskState::Launching { .. } | TaskState::Asking { .. } | TaskState::Over(_) => {}
+            TaskState::Held
+            | TaskState::Spared(_)
+            | TaskState::Launching { .. }
+            | TaskState::Asking { .. }
+            | TaskState::Over(_) => {}
             TaskState::Refused { .. } if now >= self.bypass => self.state = ask(self.pod, true, settings, turn),
             TaskState::Refused { asked, known } => {
                 let poll = self.retries(settings);
@@ -182,6 +199,11 @@ impl Task {
     ) {
         let (poll, has_changed) = match self.state {
             TaskState::Launching { at } => return held.until(at),
+            TaskState::Spared(protection) => {
+                held.blocked(protection.reason(seen));
+                held.poll(gone_poll(self.first, settings), Sight::End(self.pod));
+                return held.until(protection.until.min(self.bypass));
+            }
             TaskState::Over(Some(DrainError::Evict(pod, ApiError::SeveralBudgets))) => {
                 return held.blocked(NotYet::SeveralBudgets { pod });
             }

@@ -29,6 +29,7 @@ pub(super) struct Group {
     surge: usize,
     /// How many may have their turn at once.
     concurrency: usize,
+    drain_and_terminate: bool,
     interval: Span,
     started: usize,
     running: Vec<Member>,
@@ -85,6 +86,7 @@ impl Group {
             none_updated: selected.len() == size as usize,
             surge,
             concurrency: (surge + unavailable).max(1),
+            drain_and_terminate: settings.drain_and_terminate,
             interval,
             started: 0,
             running: Vec::new(),
@@ -142,7 +144,7 @@ impl Group {
             }
             Stage::Taint(tainting) => {
                 let tainted = tainting.step(&mut self.premarked, settings, turn)?;
-                Some(tainted.map_or_else(Stage::Abort, |()| self.marked(settings)))
+                Some(tainted.map_or_else(Stage::Abort, |()| self.marked()))
             }
             Stage::Detach => Some(self.detach(turn)),
             Stage::DetachInterval { until } => {
@@ -151,7 +153,7 @@ impl Group {
             }
             Stage::DetachGate(gate) => {
                 let result = gate.step(turn)?;
-                Some(validated(result, settings, turn).map_or_else(Stage::Abort, |()| self.surged(settings, turn)))
+                Some(validated(result, settings, turn).map_or_else(Stage::Abort, |()| self.surged(turn)))
             }
             Stage::Start => Some(self.start(turn)),
             Stage::WaitForOne => {
@@ -201,8 +203,8 @@ impl Group {
         Stage::Taint(Tainting { ahead, under_way: None })
     }
 
-    fn marked(&self, settings: &Settings) -> Stage {
-        match (self.surge, settings.drain_and_terminate) {
+    fn marked(&self) -> Stage {
+        match (self.surge, self.drain_and_terminate) {
             (0, false) => Stage::Over(Ok(())),
             (0, true) => Stage::Start,
             (_, _) => Stage::Detach,
@@ -226,14 +228,14 @@ impl Group {
         Stage::DetachInterval { until: turn.now() + self.interval }
     }
 
-    fn surged(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Stage {
+    fn surged(&mut self, turn: &mut Turn<'_, '_>) -> Stage {
         if self.detached.len() < self.surge {
             return Stage::Detach;
         }
         for node in &self.detached {
             turn.end(Unit::Node(*node), StepPhase::SurgeWait);
         }
-        if settings.drain_and_terminate { Stage::Start } else { Stage::Over(Ok(())) }
+        if self.drain_and_terminate { Stage::Start } else { Stage::Over(Ok(())) }
     }
 
     fn start(&mut self, turn: &mut Turn<'_, '_>) -> Stage {

@@ -18,8 +18,10 @@ mod tests;
 use super::actor::Actor;
 use super::entry::{StrategyEntry, Target};
 use crate::config::{Entry, Setting, Values};
+use crate::world::ids::PoolId;
 use roll::Roll;
-use settings::{Defaults, Era, Settings, settings};
+pub(super) use settings::Era;
+use settings::{Defaults, Settings, settings};
 
 /// kops of today.
 pub static KOPS: StrategyEntry =
@@ -48,6 +50,16 @@ pub static KOPS_2018: StrategyEntry = StrategyEntry {
 
 fn build(values: &Values, era: Era) -> Box<dyn Actor> {
     Box::new(Roll::new(Settings::of(values, era)))
+}
+
+/// The actor for a cluster in which some instance groups have their own `rollingUpdate`.
+pub(super) fn with_pools<'v>(
+    values: &Values,
+    era: Era,
+    pools: impl Iterator<Item = (PoolId, &'v Values)>,
+) -> Box<dyn Actor> {
+    let pools = pools.map(|(pool, own)| (pool, Settings::of(own, era))).collect();
+    Box::new(Roll::new(Settings::of(values, era)).with_pools(pools))
 }
 
 static NOW: Entry = Entry {

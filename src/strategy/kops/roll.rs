@@ -2,6 +2,8 @@
 //!
 //! Source: kops `pkg/instancegroups/rollingupdate.go`, `RollingUpdate`.
 
+use std::collections::BTreeMap;
+
 use super::group::Group;
 use super::member::{RollError, Selected};
 use super::replacement::Replacement;
@@ -25,6 +27,8 @@ const SERVED_LOOKS: Span = Span::secs(10);
 #[derive(Clone, Debug)]
 pub(super) struct Roll {
     settings: Settings,
+    /// The settings of instance groups that have their own `rollingUpdate`.
+    pools: BTreeMap<PoolId, Settings>,
     numbers: OrderNumbers,
     stage: Stage,
     /// Groups in order, the one whose turn it is first.
@@ -72,7 +76,28 @@ impl Roll {
     pub(super) fn new(settings: Settings) -> Roll {
         let (groups, replacements, errors) = (Vec::new(), Vec::new(), Vec::new());
         let (numbers, stage, nodes_follow) = (OrderNumbers::default(), Stage::Before, settings.reconciles());
-        Roll { settings, numbers, stage, groups, nodes_follow, replacements, watched: None, errors }
+        Roll {
+            settings,
+            pools: BTreeMap::new(),
+            numbers,
+            stage,
+            groups,
+            nodes_follow,
+            replacements,
+            watched: None,
+            errors,
+        }
+    }
+
+    pub(super) fn with_pools(self, pools: BTreeMap<PoolId, Settings>) -> Roll {
+        Roll { pools, ..self }
+    }
+
+    fn settings_of(&self, key: GroupKey) -> &Settings {
+        match key {
+            GroupKey::Master(_) => &self.settings,
+            GroupKey::Pool(pool) => self.pools.get(&pool).unwrap_or(&self.settings),
+        }
     }
 
     fn step(&mut self, turn: &mut Turn<'_, '_>) {
@@ -135,7 +160,7 @@ impl Roll {
     /// Finds the groups to roll.
     fn list(&mut self, turn: &mut Turn<'_, '_>) {
         let roles = if self.nodes_follow { Roles::ControlPlane } else { self.settings.roles };
-        match groups(&self.settings, roles, turn.seen) {
+        match groups(self, roles, turn.seen) {
             Ok(groups) => self.groups = groups,
             Err(unknown) => return self.finish(Err(format!("unknown instance group `{unknown}`")), turn),
         }
@@ -212,8 +237,8 @@ fn update_nodes(turn: &mut Turn<'_, '_>) {
     }
 }
 
-/// The groups with anything to replace: masters first, each kind by name. An error is a name that no group bears.
-fn groups(settings: &Settings, roles: Roles, seen: &Reported<'_>) -> Result<Vec<Group>, String> {
+/// The instance groups with nodes to replace: the control plane first, then by name. The error is an unknown name.
+fn groups(roll: &Roll, roles: Roles, seen: &Reported<'_>) -> Result<Vec<Group>, String> {
     let mut keys: Vec<(bool, String, GroupKey)> = Vec::new();
     for (_, machine) in seen.instances().filter(|(_, machine)| machine.running) {
         let Some(key) = GroupKey::of(machine) else { continue };
@@ -225,13 +250,13 @@ fn groups(settings: &Settings, roles: Roles, seen: &Reported<'_>) -> Result<Vec<
             keys.push((matches!(key, GroupKey::Pool(_)), name, key));
         }
     }
-    let asked = &settings.instance_groups;
+    let asked = &roll.settings.instance_groups;
     if let Some(unknown) = asked.iter().find(|asked| !keys.iter().any(|(_, name, _)| name == *asked)) {
         return Err(unknown.clone());
     }
     keys.retain(|(_, name, key)| is_rolled(*key, roles, seen) && (asked.is_empty() || asked.contains(name)));
     keys.sort();
-    Ok(keys.into_iter().filter_map(|(_, name, key)| group(key, name, settings, seen)).collect())
+    Ok(keys.into_iter().filter_map(|(_, name, key)| group(key, name, roll.settings_of(key), seen)).collect())
 }
 
 fn is_rolled(key: GroupKey, roles: Roles, seen: &Reported<'_>) -> bool {

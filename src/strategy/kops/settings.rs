@@ -11,7 +11,7 @@ pub(super) const VALIDATE_AGAIN: Span = Span::secs(10);
 
 /// What differs between releases of kops beside the defaults of its flags.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Era {
+pub(in crate::strategy) struct Era {
     /// Requests a second and burst of its API client: 20/50 now (kops `configureRESTConfig`), client-go's 5/10 before.
     pub(super) api_rate: (u32, u32),
     /// Nodes to be replaced get a soft taint first. From 1.18 (kops PR 8021).
@@ -38,7 +38,7 @@ pub(super) struct Era {
 
 impl Era {
     /// kops as of today (1.32 and later).
-    pub(super) const NOW: Era = Era {
+    pub(in crate::strategy) const NOW: Era = Era {
         api_rate: (20, 50),
         soft_taint: true,
         deregisters: true,
@@ -51,9 +51,9 @@ impl Era {
         master_error_stops: true,
     };
     /// kops 1.24 to 1.30.
-    pub(super) const OF_1_30: Era = Era { firm_timeout: false, nodes_follow: false, ..Era::NOW };
+    pub(in crate::strategy) const OF_1_30: Era = Era { firm_timeout: false, nodes_follow: false, ..Era::NOW };
     /// kops 1.15.
-    pub(super) const OF_1_15: Era = Era {
+    pub(in crate::strategy) const OF_1_15: Era = Era {
         api_rate: (5, 10),
         soft_taint: false,
         deregisters: false,
@@ -66,7 +66,7 @@ impl Era {
         master_error_stops: true,
     };
     /// kops 1.9 to 1.12, with 1.9's loop over the masters.
-    pub(super) const OF_2018: Era = Era { master_error_stops: false, ..Era::OF_1_15 };
+    pub(in crate::strategy) const OF_2018: Era = Era { master_error_stops: false, ..Era::OF_1_15 };
 }
 
 /// Which groups are rolled.

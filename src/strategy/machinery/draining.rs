@@ -2,6 +2,7 @@
 
 use super::plan::{Drain, OnDeadline};
 use crate::base::Span;
+use crate::strategy::annotations::Honors;
 use crate::strategy::drain::{self, DrainError, DrainSettings, Drained};
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
@@ -28,9 +29,9 @@ pub(super) struct DrainFailure {
 }
 
 impl DrainRun {
-    /// Of a node, cordoned or not.
-    pub(super) fn begin(node: NodeId, plan: Drain) -> DrainRun {
-        DrainRun { drain: drain::Drain::of_cordoned(node, plan.how), forced: false, gives_up: None }
+    /// Starts to drain a node, without cordoning it.
+    pub(super) fn begin(node: NodeId, plan: Drain, honors: Honors) -> DrainRun {
+        DrainRun { drain: drain::Drain::of_cordoned(node, plan.how).honoring(honors), forced: false, gives_up: None }
     }
 
     /// Goes as far as it can now; the result once there is one.

@@ -15,6 +15,7 @@ use super::sweep::Sweep;
 use super::unit::{Crew, Failure, UnitRun};
 use crate::base::Time;
 use crate::strategy::actor::NotYet;
+use crate::strategy::annotations::Honors;
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
@@ -33,6 +34,7 @@ pub(super) struct Left {
 #[derive(Clone, Debug)]
 pub(super) struct GroupRun {
     group: Group,
+    honors: Honors,
     /// All machines that were selected.
     selected: Vec<NodeId>,
     /// Size of the group when its turn began.
@@ -128,6 +130,7 @@ impl GroupRun {
         let unfinished = !own.is_empty() && stage.finish.iter().any(shrinks);
         (!nodes.is_empty() || unfinished).then(|| GroupRun {
             group,
+            honors: Honors::Nothing,
             surplus,
             size: size.saturating_sub(own.len()),
             pending: nodes.iter().copied().collect(),
@@ -150,6 +153,14 @@ impl GroupRun {
     /// The same group, which has waited for its turn since then.
     pub(super) fn waiting_since(self, since: Time) -> GroupRun {
         GroupRun { waits_since: since, ..self }
+    }
+
+    pub(super) fn honoring(self, honors: Honors) -> GroupRun {
+        GroupRun { honors, ..self }
+    }
+
+    pub(super) fn group(&self) -> Group {
+        self.group
     }
 
     /// How it ended, if it has.
@@ -181,8 +192,19 @@ impl GroupRun {
             under_way.map(UnitRun::at).min().filter(|_| stage.in_step)
         };
         let held_at = last(&self.running);
-        let mut crew =
-            Crew { group, stage, on_error: &on_error, claimed, extras, surging, size, taken, left_over, held_at };
+        let mut crew = Crew {
+            group,
+            stage,
+            honors: self.honors,
+            on_error: &on_error,
+            claimed,
+            extras,
+            surging,
+            size,
+            taken,
+            left_over,
+            held_at,
+        };
         let mut freed = false;
         for unit in &mut self.running {
             let (surged, alone, over) = (unit.surges(), unit.is_alone(), unit.result().is_some());
@@ -478,7 +500,19 @@ impl GroupRun {
         let (group, extras, size, on_error) = (self.group, self.extras.as_slice(), self.size, &stage.on_error);
         let (claimed, left_over) = (&mut self.claimed, &mut self.left_over);
         let (surging, taken, held_at) = (0, false, None);
-        let crew = Crew { group, stage, on_error, claimed, extras, surging, size, taken, left_over, held_at };
+        let crew = Crew {
+            group,
+            stage,
+            honors: self.honors,
+            on_error,
+            claimed,
+            extras,
+            surging,
+            size,
+            taken,
+            left_over,
+            held_at,
+        };
         for unit in &self.running {
             unit.arm(steps, &crew, turn);
         }

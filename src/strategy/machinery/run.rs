@@ -1,5 +1,6 @@
 //! A whole plan under way: its stages, the groups whose turn it is, errors that were left behind, its window.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::arrival::Group;
@@ -9,6 +10,7 @@ use super::rollout::RolloutRun;
 use super::select::left_over;
 use crate::base::Time;
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
+use crate::strategy::annotations::Honors;
 use crate::strategy::start::waits_for;
 use crate::strategy::turn::{OrderNumbers, Turn};
 use crate::world::ids::{NodeId, PoolId};
@@ -18,7 +20,7 @@ use crate::world::messages::reported::Reported;
 /// An orchestrator that follows a plan.
 #[derive(Clone, Debug)]
 pub struct Run {
-    plan: Arc<Plan>,
+    program: Arc<Program>,
     numbers: OrderNumbers,
     /// Which stage.
     stage: usize,
@@ -36,6 +38,24 @@ pub struct Run {
     /// What went wrong in groups that were left behind.
     errors: Vec<String>,
     state: State,
+}
+
+/// The immutable part of a run. [`Plan`] is public field by field, so it cannot hold the rest.
+#[derive(Clone, Debug)]
+struct Program {
+    plan: Plan,
+    honors: Honors,
+    /// For these node pools, what replaces the plan's last stage.
+    pools: BTreeMap<PoolId, (Stage, Honors)>,
+}
+
+impl Program {
+    /// How a group is upgraded while the plan is at `stage`, which must be one of its stages.
+    fn for_group<'p>(&'p self, stage: &'p Stage, group: Group) -> (&'p Stage, Honors) {
+        let Group::Workers(pool) = group else { return (stage, Honors::Nothing) };
+        let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
+        self.pools.get(&pool).filter(|_| is_last).map_or((stage, self.honors), |(own, honors)| (own, *honors))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +76,7 @@ impl Actor for Run {
     }
 
     fn api_rate(&self) -> (u32, u32) {
-        self.plan.api_rate
+        self.program.plan.api_rate
     }
 
     fn boxed_clone(&self) -> Box<dyn Actor> {
@@ -68,7 +88,7 @@ impl Run {
     /// Of this plan, before its first call.
     pub fn new(plan: Plan) -> Run {
         Run {
-            plan: Arc::new(plan),
+            program: Arc::new(Program { plan, honors: Honors::Nothing, pools: BTreeMap::new() }),
             numbers: OrderNumbers::default(),
             stage: 0,
             delayed: Time::ZERO,
@@ -82,21 +102,35 @@ impl Run {
         }
     }
 
+    /// Makes the run honor these annotations in node pools.
+    pub(in crate::strategy) fn honoring(mut self, honors: Honors) -> Run {
+        Arc::make_mut(&mut self.program).honors = honors;
+        self
+    }
+
+    /// Upgrades one node pool as the last stage of `other` does.
+    pub(in crate::strategy) fn with_pool(mut self, pool: PoolId, other: &Run) -> Run {
+        let own = other.program.plan.stages.last().map(|stage| (pool, (stage.clone(), other.program.honors)));
+        Arc::make_mut(&mut self.program).pools.extend(own);
+        self
+    }
+
     fn step(&mut self, turn: &mut Turn<'_, '_>) {
-        let plan = Arc::clone(&self.plan);
+        let program = Arc::clone(&self.program);
+        let plan = &program.plan;
         if self.state == State::Before {
             if waits_for(plan.start, turn) {
                 return;
             }
             self.state = State::Staged;
             self.left_over = left_over(turn);
-            if let Err(unknown) = self.stage_begins(&plan, turn) {
+            if let Err(unknown) = self.stage_begins(plan, turn) {
                 return self.finish(Err(unknown), turn);
             }
         }
         let closed_until = plan.window.and_then(|window| window.closed_until(turn.now()));
         let finishes = plan.window.is_some_and(|window| window.finishes);
-        while self.state == State::Staged && self.advance(&plan, closed_until.is_none(), turn) {}
+        while self.state == State::Staged && self.advance(&program, closed_until.is_none(), turn) {}
         if self.state == State::Staged
             && let Some(stage) = plan.stages.get(self.stage)
         {
@@ -108,7 +142,8 @@ impl Run {
                 rollout.arm(turn);
             }
             for group in &mut self.running {
-                group.arm(stage, finishes || stage.any_time || closed_until.is_none(), turn);
+                let (own, _) = program.for_group(stage, group.group());
+                group.arm(own, finishes || stage.any_time || closed_until.is_none(), turn);
             }
             if let Some(opens) = closed_until.filter(|_| !stage.any_time) {
                 turn.until(opens);
@@ -118,7 +153,8 @@ impl Run {
     }
 
     /// Whether anything moved on.
-    fn advance(&mut self, plan: &Plan, open: bool, turn: &mut Turn<'_, '_>) -> bool {
+    fn advance(&mut self, program: &Program, open: bool, turn: &mut Turn<'_, '_>) -> bool {
+        let plan = &program.plan;
         let Some(stage) = plan.stages.get(self.stage) else {
             let failed = (!self.errors.is_empty()).then(|| self.errors.join("; "));
             self.finish(failed.map_or(Ok(()), Err), turn);
@@ -127,7 +163,8 @@ impl Run {
         let finishes = plan.window.is_some_and(|window| window.finishes);
         let open = open || stage.any_time;
         for group in &mut self.running {
-            group.step(stage, open || finishes, turn);
+            let (own, _) = program.for_group(stage, group.group());
+            group.step(own, open || finishes, turn);
         }
         let mut stops = false;
         self.running.retain(|group| {
@@ -155,13 +192,13 @@ impl Run {
                 }
             }
         }
-        let together = if stage.together { usize::MAX } else { 1 };
         let mut began = false;
-        while open && self.running.len() < together && !self.ahead.is_empty() {
-            let (group, start) = (self.ahead.remove(0), Time::ZERO + plan.start);
+        while open && let Some(next) = self.next_group(program, stage) {
+            let (group, start) = (self.ahead.remove(next), Time::ZERO + plan.start);
             let since = *self.began.get_or_insert(turn.now());
-            let group = GroupRun::new(group, stage, start, &mut self.left_over, turn);
-            self.running.extend(group.map(|group| group.waiting_since(since)));
+            let (own, honors) = program.for_group(stage, group);
+            let group = GroupRun::new(group, own, start, &mut self.left_over, turn);
+            self.running.extend(group.map(|group| group.waiting_since(since).honoring(honors)));
             began = true;
         }
         if self.running.is_empty() && self.ahead.is_empty() {
@@ -173,6 +210,13 @@ impl Run {
             return true;
         }
         began
+    }
+
+    /// The position in `ahead` of a group that may start now. Groups whose stage is not `together` take turns.
+    fn next_group(&self, program: &Program, stage: &Stage) -> Option<usize> {
+        let takes_turns = |group: Group| !program.for_group(stage, group).0.together;
+        let is_busy = self.running.iter().any(|running| takes_turns(running.group()));
+        self.ahead.iter().position(|group| !is_busy || !takes_turns(*group))
     }
 
     fn stage_begins(&mut self, plan: &Plan, turn: &Turn<'_, '_>) -> Result<(), String> {

@@ -9,6 +9,7 @@ use super::select::has_left_etcd;
 use super::swap::SwapRun;
 use crate::base::{Name, Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::annotations::Honors;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::Turn;
 use crate::world::ids::{MasterId, NodeId};
@@ -31,6 +32,7 @@ pub(super) struct Failure {
 pub(super) struct Crew<'a> {
     pub(super) group: Group,
     pub(super) stage: &'a Stage,
+    pub(super) honors: Honors,
     pub(super) on_error: &'a OnError,
     /// Places for which machines were ordered.
     pub(super) claimed: &'a mut Vec<u32>,
@@ -266,7 +268,7 @@ impl UnitRun {
             Step::Drain(plan) => {
                 turn.seen.node(current)?;
                 self.enter(Some(StepPhase::Draining), turn);
-                Some(Doing::Drain(DrainRun::begin(current, self.within_limit(*plan, crew, now))))
+                Some(Doing::Drain(DrainRun::begin(current, self.within_limit(*plan, crew, now), crew.honors)))
             }
             Step::Wait(phase, span) => {
                 self.enter(Some(*phase), turn);

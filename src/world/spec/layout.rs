@@ -5,7 +5,7 @@
 //! the scenario is read, so the simulation compares no strings.
 
 use super::{AppSpec, MASTER_MAX_PODS, PodRules, Spec, WorkloadKind};
-use crate::base::{Id, Version};
+use crate::base::{Id, Span, Version};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 
 /// Individual nodes, scheduling constraints and the initial state of a cluster.
@@ -42,6 +42,8 @@ pub(crate) struct InitialNode {
     /// The kubelet's version, if it is not the cluster's.
     pub(crate) version: Option<Version>,
     pub(crate) cordoned: bool,
+    /// The node has the annotation `karpenter.sh/do-not-disrupt`.
+    pub(crate) do_not_disrupt: bool,
     pub(crate) profile: NodeProfile,
 }
 
@@ -97,11 +99,22 @@ pub(crate) struct AppLayout {
     pub(crate) tolerates_unreachable: bool,
     /// `preemptionPolicy: Never`.
     pub(crate) never_preempts: bool,
+    pub(crate) do_not_disrupt: Option<DoNotDisrupt>,
+    /// The annotation `cluster-autoscaler.kubernetes.io/safe-to-evict`.
+    pub(crate) safe_to_evict: Option<bool>,
     pub(crate) rules: PodRules,
     /// Some workload's affinity or topology spread counts these pods, so binding one may unblock a Pending pod.
     pub(crate) is_awaited: bool,
     /// The pods that exist at the start: by ordinal for a StatefulSet, otherwise the unhealthy ones first.
     pub(crate) pods: Vec<InitialPod>,
+}
+
+/// The pod annotation `karpenter.sh/do-not-disrupt`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DoNotDisrupt {
+    Always,
+    /// Until the pod is this old.
+    For(Span),
 }
 
 /// A pod as it is before the upgrade.
@@ -139,6 +152,8 @@ static UNCONSTRAINED: AppLayout = AppLayout {
     tolerates_not_ready: false,
     tolerates_unreachable: false,
     never_preempts: false,
+    do_not_disrupt: None,
+    safe_to_evict: None,
     rules: PodRules::NONE,
     is_awaited: false,
     pods: Vec::new(),
@@ -156,6 +171,12 @@ impl Layout {
     /// The listed node at this position of a group.
     pub(crate) fn initial_node(&self, pool: Option<PoolId>, slot: u32) -> Option<&InitialNode> {
         self.group(pool)?.nodes.get(slot as usize)
+    }
+
+    /// The listed node with this id. A replacement node is never listed.
+    #[inline]
+    pub(crate) fn listed_node(&self, pool: Option<PoolId>, node: NodeId) -> Option<&InitialNode> {
+        self.initial_node(pool, node.0.checked_sub(self.group(pool)?.first_node)?)
     }
 
     /// The zones in which a group launches nodes. There is at least one.
@@ -177,7 +198,7 @@ impl Layout {
     #[inline]
     pub(super) fn profile(&self, site: Site) -> Option<&NodeProfile> {
         let group = self.group(site.pool)?;
-        let listed = site.node.and_then(|node| group.nodes.get(node.0.checked_sub(group.first_node)? as usize));
+        let listed = site.node.and_then(|node| self.listed_node(site.pool, node));
         let launched = || group.zones.iter().find(|(zone, _)| *zone == site.zone).map(|(_, profile)| profile);
         listed.map(|node| &node.profile).or_else(launched)
     }

@@ -5,6 +5,7 @@ use std::cell::LazyCell;
 use super::GroupRun;
 use crate::base::{Span, Time};
 use crate::strategy::actor::{NotYet, Poll};
+use crate::strategy::annotations::Honors;
 use crate::strategy::budgets;
 use crate::strategy::machinery::condition::unready;
 use crate::strategy::machinery::order::looks;
@@ -65,16 +66,19 @@ impl GroupRun {
     /// Which of the pending comes next: with a lock, one whose agent looks now.
     pub(super) fn next_index(&self, stage: &Stage, turn: &Turn<'_, '_>) -> Option<usize> {
         let now = turn.now();
-        let admitted = |node: &NodeId| match stage.admits {
-            Admits::Any => true,
-            Admits::Evictable(_) => budgets::keeper(*node, turn.seen).is_none(),
+        let admitted = |node: &NodeId| {
+            let is_evictable = match stage.admits {
+                Admits::Any => true,
+                Admits::Evictable(_) => budgets::keeper(*node, turn.seen).is_none(),
+            };
+            is_evictable && self.honors.skips(*node, turn.seen).is_none()
         };
         match (stage.pace, stage.order) {
             (Pace::Lock { .. }, _) => {
                 self.pending.iter().position(|node| looks(*node, stage, turn).is_some_and(|poll| poll.ticks_at(now)))
             }
             (_, Order::EmptyFirst) => {
-                let empty = |node: &NodeId| turn.seen.pods_to_move(*node) == 0;
+                let empty = |node: &NodeId| turn.seen.pods_to_move(*node) == 0 && admitted(node);
                 self.pending.iter().position(empty).or_else(|| self.pending.iter().position(admitted))
             }
             (_, Order::List | Order::Reverse | Order::Random | Order::Hash | Order::Zones) => {
@@ -83,9 +87,26 @@ impl GroupRun {
         }
     }
 
+    /// Waits for the annotations that protect pending nodes to expire, or for the annotated pods to go.
+    fn arm_skipped(&self, stage: &Stage, turn: &mut Turn<'_, '_>) {
+        if self.honors == Honors::Nothing || self.pending.is_empty() || self.next_index(stage, turn).is_some() {
+            return;
+        }
+        let seen = turn.seen;
+        let mut protections = self.pending.iter().filter_map(|node| self.honors.skips(*node, seen)).peekable();
+        if protections.peek().is_some() {
+            turn.poll(Poll { phase: turn.now(), period: BRAKE_LOOK }, Sight::Anything);
+        }
+        for protection in protections {
+            turn.until(protection.until);
+            turn.blocked(protection.reason(seen));
+        }
+    }
+
     /// What units that have not begun wait for beside those under way.
     pub(super) fn arm_pending(&self, stage: &Stage, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
+        self.arm_skipped(stage, turn);
         if let Some(poll) = looks_at_budgets(stage).filter(|_| !self.pending.is_empty()) {
             turn.poll(poll, Sight::Anything);
             match self.next_index(stage, turn) {

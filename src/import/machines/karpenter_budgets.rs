@@ -1,0 +1,108 @@
+//! Reduces a NodePool's disruption budgets to the settings of `karpenter-drift`.
+//!
+//! Karpenter applies the smallest of the active budgets that list no reasons or list `Drifted`. Source: karpenter
+//! `pkg/apis/v1/nodepool.go`, `GetAllowedDisruptionsByReason`.
+
+use crate::base::{IntOrPercent, Span};
+use crate::config::quantity::{span, whole_percentage};
+use crate::import::node::{At, Spot};
+use crate::import::sheet::{Lost, Origin, Row, quoted};
+
+/// The default of a budget's `nodes`, and the budget of a NodePool that has none.
+const DEFAULT: IntOrPercent = IntOrPercent::Percent(10);
+const UNLIMITED: IntOrPercent = IntOrPercent::Percent(100);
+const DAY: Span = Span::mins(24 * 60);
+
+/// The settings for one NodePool, and the budgets that they cannot express.
+#[derive(Default)]
+pub(super) struct Budgets {
+    pub(super) rows: Vec<Row>,
+    pub(super) lost: Vec<Lost>,
+}
+
+/// A budget that is active for part of a day.
+struct Scheduled {
+    nodes: IntOrPercent,
+    /// Time after midnight.
+    starts: Span,
+    lasts: Span,
+    origin: Origin,
+}
+
+/// `size` is the NodePool's node count. If it `is_split` into several pools, each may use the whole budget: Karpenter
+/// could take all its nodes from one of them.
+pub(super) fn read(node_pool: Option<At<'_>>, size: u32, is_split: bool) -> Budgets {
+    let mut found = Budgets::default();
+    let (mut always, mut scheduled) = (Vec::new(), None);
+    let given = node_pool.and_then(|at| at.get("spec.disruption.budgets"));
+    for budget in given.into_iter().flat_map(At::items).filter(|budget| applies_to_drift(*budget)) {
+        let Some(nodes) = budget.key("nodes").map_or(Some(DEFAULT), amount) else {
+            found.lose("its `nodes` is not a count or a percentage", budget.spot());
+            continue;
+        };
+        match budget.key("schedule").map(|_| daily(budget, nodes)) {
+            None => always.push((nodes, Origin::Taken(budget.spot()))),
+            Some(Some(daily)) if daily.lasts >= DAY => always.push((nodes, daily.origin)),
+            Some(Some(daily)) if scheduled.is_none() => scheduled = Some(daily),
+            Some(Some(_) | None) => {
+                found.lose("only one schedule with a fixed time of day is supported", budget.spot())
+            }
+        }
+    }
+    let smallest = always.into_iter().min_by_key(|(nodes, _)| nodes.of_rounding_up(size));
+    let (nodes, origin) = smallest.unwrap_or_else(|| match (node_pool, given) {
+        (_, Some(budgets)) => (UNLIMITED, Origin::Taken(budgets.spot())),
+        (Some(node_pool), None) => (DEFAULT, Origin::Taken(node_pool.spot())),
+        (None, None) => (DEFAULT, Origin::guess("Karpenter's default; the NodePool object is not in the input")),
+    });
+    let toml = |nodes: IntOrPercent| match nodes {
+        IntOrPercent::Percent(percent) if !is_split => quoted(&format!("{percent}%")),
+        IntOrPercent::Percent(_) | IntOrPercent::Int(_) => nodes.of_rounding_up(size).to_string(),
+    };
+    found.row("budget", toml(nodes), origin);
+    if let Some(daily) = scheduled {
+        found.row("scheduled_budget", toml(daily.nodes), daily.origin.clone());
+        found.row("schedule", quoted(&daily.starts.to_string()), daily.origin.clone());
+        found.row("duration", quoted(&daily.lasts.to_string()), daily.origin);
+    }
+    found
+}
+
+impl Budgets {
+    fn row(&mut self, key: &str, value: String, origin: Origin) {
+        self.rows.push(Row { key: key.to_owned(), value, origin });
+    }
+
+    fn lose(&mut self, why: &str, spot: Spot) {
+        let reason = format!("this NodePool disruption budget is ignored: {why}");
+        self.lost.push(Lost { field: "spec.disruption.budgets".to_owned(), reason, spot });
+    }
+}
+
+fn applies_to_drift(budget: At<'_>) -> bool {
+    let mut reasons = budget.list("reasons").peekable();
+    reasons.peek().is_none() || reasons.any(|reason| reason.text() == Some("Drifted"))
+}
+
+fn amount(at: At<'_>) -> Option<IntOrPercent> {
+    let text = at.text()?;
+    text.parse().map(IntOrPercent::Int).ok().or_else(|| whole_percentage(text).ok())
+}
+
+/// Reads a cron schedule with a fixed time of day. One for certain weekdays counts as daily if it lasts under a day.
+fn daily(budget: At<'_>, nodes: IntOrPercent) -> Option<Scheduled> {
+    let lasts = span(budget.text_at("duration")?).ok()?;
+    let cron = match budget.text_at("schedule")? {
+        "@daily" | "@midnight" => "0 0 * * *",
+        cron => cron,
+    };
+    let [minute, hour, "*", "*", weekdays] = cron.split_whitespace().collect::<Vec<_>>()[..] else { return None };
+    let below = |text: &str, limit: u64| text.parse::<u64>().ok().filter(|number| *number < limit);
+    let starts = Span::mins(below(hour, 24)? * 60 + below(minute, 60)?);
+    let origin = match weekdays {
+        "*" => Origin::Taken(budget.spot()),
+        _ if lasts < DAY => Origin::guess(format!("the upgrade runs on a day when schedule `{cron}` applies")),
+        _ => return None,
+    };
+    Some(Scheduled { nodes, starts, lasts, origin })
+}

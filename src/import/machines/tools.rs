@@ -1,0 +1,114 @@
+//! Which tool upgrades each node pool, and with which settings.
+
+use super::{Cluster, Pool, Strategy};
+use crate::base::Span;
+use crate::config::quantity::span;
+use crate::import::node::At;
+use crate::import::sheet::{Lost, Origin, Row, quoted};
+use crate::strategy::catalog;
+use crate::strategy::per_pool::can_combine;
+
+pub(super) const KARPENTER: &str = "karpenter-drift";
+pub(super) const AUTO_MODE: &str = "eks-auto";
+
+/// The longest duration that a strategy's setting accepts.
+const DURATION_MAX: Span = Span::mins(7 * 24 * 60);
+
+impl Pool {
+    pub(in crate::import) fn tool_name(&self) -> Option<&'static str> {
+        self.tool.as_ref().map(|tool| tool.name.value)
+    }
+
+    /// Sets a setting of the pool's tool to the field at `at`, if there is one. `convert` gives its value as TOML.
+    pub(super) fn setting(&mut self, key: &str, at: Option<At<'_>>, convert: impl Fn(At<'_>) -> Option<String>) {
+        let (Some(at), Some(tool)) = (at, &mut self.tool) else { return };
+        match convert(at) {
+            Some(value) => tool.rows.push(Row { key: key.to_owned(), value, origin: Origin::Taken(at.spot()) }),
+            None => self.lost.push(Lost {
+                field: format!("rolling update setting for `{key}`"),
+                reason: format!(
+                    "the value is invalid or out of range, so the default is used; set `strategy.{key}` for this node pool"
+                ),
+                spot: at.spot(),
+            }),
+        }
+    }
+}
+
+/// A Go duration or a number of seconds, as TOML.
+pub(super) fn duration(at: At<'_>) -> Option<String> {
+    let text = at.text()?;
+    let written = if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("{text}s") } else { text.to_owned() };
+    span(&written).ok().filter(|span| *span <= DURATION_MAX).map(|_| quoted(&written))
+}
+
+/// Whether two strategies are variants of one tool or belong to one provider.
+pub(in crate::import) fn are_related(one: &str, other: &str) -> bool {
+    let are_kops = one.starts_with("kops") && other.starts_with("kops");
+    let are_karpenter = [one, other].iter().all(|name| name.starts_with("karpenter") || *name == AUTO_MODE);
+    one == other || are_kops || are_karpenter || can_combine(one, other) && can_combine(other, one)
+}
+
+/// Gives live node pools the tool and settings of their definitions. Reports settings that reach no pool.
+pub(super) fn adopt(cluster: &mut Cluster, definitions: &[Pool]) {
+    let fits = |live: &Pool, definition: &Pool| match (live.tool_name(), definition.tool_name()) {
+        (Some(own), Some(defined)) => are_related(own, defined),
+        (None, defined) => defined.is_some(),
+        (Some(_), None) => false,
+    };
+    let mut is_adopted = vec![false; definitions.len()];
+    let mut undefined = Vec::new();
+    for (position, live) in cluster.pools.iter_mut().enumerate() {
+        let candidates = definitions.iter().enumerate().filter(|(_, it)| fits(live, it) && defines(it, live));
+        match candidates.max_by_key(|(_, definition)| definition.group.as_ref().map(String::len)) {
+            Some((index, definition)) => {
+                live.tool.clone_from(&definition.tool);
+                live.lost.extend(definition.lost.iter().filter(|lost| lost.field.starts_with("rolling")).cloned());
+                is_adopted[index] = true;
+            }
+            None => undefined.push(position),
+        }
+    }
+    for (definition, _) in definitions.iter().zip(is_adopted).filter(|(_, is_adopted)| !is_adopted) {
+        let has_settings = definition.tool.as_ref().is_some_and(|tool| !tool.rows.is_empty());
+        let may_have_nodes = has_settings && undefined.iter().any(|live| fits(&cluster.pools[*live], definition));
+        if let Some(spot) = definition.named.filter(|_| may_have_nodes) {
+            let reason = format!(
+                "no Node is labelled as a member of node group {}; set `strategy` for its node pool",
+                definition.name
+            );
+            cluster.lost.push(Lost { field: "rolling update settings".to_owned(), reason, spot });
+        }
+    }
+}
+
+/// Cluster API's nodes name their MachineSet, which has the name of its definition between a prefix and a hash.
+fn defines(definition: &Pool, live: &Pool) -> bool {
+    let (Some(defined), Some(group)) = (&definition.group, &live.group) else { return false };
+    defined == group
+        || definition.tool_name() == Some("cluster-api") && format!("-{group}-").contains(&format!("-{defined}-"))
+}
+
+/// The tool for the cluster as a whole: that of the largest pool. Karpenter and Auto Mode run beside other tools, so
+/// they count only if they have all pools.
+pub(super) fn of_pools(pools: &[Pool]) -> Option<Strategy> {
+    let is_karpenters = |pool: &&Pool| matches!(pool.tool_name(), Some(KARPENTER | AUTO_MODE));
+    let has_others = !pools.iter().all(|pool| is_karpenters(&pool));
+    let candidates = pools.iter().filter(|pool| pool.tool.is_some() && !(has_others && is_karpenters(pool)));
+    let size = |pool: &&Pool| (pool.tool_name() != Some(KARPENTER), pool.count.as_ref().map(|count| count.value));
+    let tool = candidates.rev().max_by_key(size)?.tool.as_ref()?;
+    Some(Strategy { name: tool.name.clone(), rows: Vec::new() })
+}
+
+/// A cluster whose control plane is in the input is no managed provider's, whatever its nodes' labels suggest.
+pub(super) fn self_hosted(cluster: &mut Cluster) {
+    let is_managed = |name: &str| catalog::find(name).is_ok_and(|strategy| strategy.hides_etcd);
+    for pool in &mut cluster.pools {
+        pool.tool.take_if(|tool| tool.name.value != KARPENTER && is_managed(tool.name.value));
+    }
+    if cluster.strategy.as_ref().is_none_or(|strategy| is_managed(strategy.name.value)) {
+        let reason = "the control plane is self-hosted, and the input names no upgrade tool; change with --strategy";
+        let of_workers = of_pools(&cluster.pools).filter(|strategy| !is_managed(strategy.name.value));
+        cluster.strategy = Some(of_workers.unwrap_or_else(|| Strategy::guessed("kubeadm", reason)));
+    }
+}

@@ -1,0 +1,87 @@
+//! Writes each node pool's upgrade tool and rolling settings to the scenario, as far as they differ from `[strategy]`.
+
+use super::machines::{Pool, are_related};
+use super::sheet::{Lost, Origin, Row, Table, quoted};
+use crate::strategy::per_pool::{PoolTool, can_combine};
+
+/// Settings that stay with their pools, because in `[strategy]` they would apply to the control plane too.
+const ALSO_CONTROL_PLANE: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
+
+/// The cluster's strategy.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Tools<'o> {
+    /// According to the input.
+    pub(super) detected: &'static str,
+    /// In the scenario. `--strategy` replaces the detected tool, but not other tools that some pools have.
+    pub(super) chosen: &'o str,
+}
+
+/// Fills in the pools' `rows`. A setting on which all pools of the cluster's tool agree goes to `strategy` instead.
+pub(super) fn assign(pools: &mut [Pool], tools: Tools<'_>, strategy: &mut Table) {
+    let mut followers: Vec<(&mut Pool, Vec<Row>)> = Vec::new();
+    for pool in pools {
+        let own = own_tool(pool, tools);
+        let name = own.unwrap_or(tools.chosen);
+        if name == "eksctl" {
+            let reason = "eksctl puts the new nodes in a second Auto Scaling group, so they cause no rebalancing";
+            pool.rows.push(Row {
+                key: "group.rebalance".to_owned(),
+                value: "false".to_owned(),
+                origin: Origin::guess(reason),
+            });
+        }
+        let settings = settings(pool, name);
+        match pool.tool.as_ref().filter(|_| own.is_some()) {
+            Some(tool) => {
+                let name = Row { key: "name".to_owned(), value: quoted(name), origin: tool.name.origin.clone() };
+                pool.rows.extend(std::iter::once(name).chain(settings).map(nested));
+            }
+            None => followers.push((pool, settings)),
+        }
+    }
+    let mut shared = followers.first().map_or_else(Vec::new, |(_, settings)| settings.clone());
+    shared.retain(|row| {
+        let agrees = |settings: &[Row]| settings.iter().any(|other| other.key == row.key && other.value == row.value);
+        !ALSO_CONTROL_PLANE.contains(&row.key.as_str()) && followers.iter().all(|(_, settings)| agrees(settings))
+    });
+    let is_own = |row: &Row| !shared.iter().any(|other| other.key == row.key);
+    for (pool, settings) in followers {
+        pool.rows.extend(settings.into_iter().filter(is_own).map(nested));
+    }
+    strategy.rows.retain(is_own);
+    strategy.rows.extend(shared);
+}
+
+fn nested(row: Row) -> Row {
+    Row { key: format!("strategy.{}", row.key), ..row }
+}
+
+/// The pool's tool, if it is not the cluster's. One that cannot be simulated with the cluster's is reported instead.
+fn own_tool(pool: &mut Pool, tools: Tools<'_>) -> Option<&'static str> {
+    let is_era_of_kops = |name: &str| name.starts_with("kops") && are_related(name, tools.detected);
+    let own = pool.tool_name().filter(|own| *own != tools.detected && *own != tools.chosen && !is_era_of_kops(own))?;
+    if can_combine(tools.chosen, own) {
+        return Some(own);
+    }
+    let reason = format!(
+        "node pool {} is upgraded by `{own}`, which cannot be simulated together with `{}`; the scenario uses the \
+         latter for every pool",
+        pool.name, tools.chosen
+    );
+    pool.lost.extend(pool.named.map(|spot| Lost { field: "upgrade tool".to_owned(), reason, spot }));
+    None
+}
+
+/// The pool's settings that apply when the strategy `name` upgrades it.
+fn settings(pool: &mut Pool, name: &str) -> Vec<Row> {
+    let Some(tool) = pool.tool.as_ref().filter(|tool| are_related(tool.name.value, name)) else { return Vec::new() };
+    let keys = PoolTool::find(name).map_or(&[][..], |tool| tool.keys);
+    let (known, unknown): (Vec<Row>, Vec<Row>) =
+        tool.rows.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));
+    if let Some(spot) = pool.named.filter(|_| tool.name.value == name && !unknown.is_empty()) {
+        let keys: Vec<&str> = unknown.iter().map(|row| row.key.as_str()).collect();
+        let reason = format!("strategy `{name}` has no setting for {}", keys.join(", "));
+        pool.lost.push(Lost { field: "rolling update settings".to_owned(), reason, spot });
+    }
+    known
+}

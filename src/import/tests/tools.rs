@@ -1,0 +1,198 @@
+//! Upgrade tools and their settings per node pool, protective annotations, and self-hosted control planes.
+
+use super::*;
+use crate::scenario::{self, Scenario};
+use crate::sim::outcome::{Outcome, UpgradeResult};
+
+const EKS: &str = "eks.amazonaws.com/nodegroup: system";
+const KARPENTER: &str = "karpenter.sh/nodepool: default";
+const DO_NOT_DISRUPT: &str = "karpenter.sh/do-not-disrupt: 'true'";
+
+fn object(api: &str, kind: &str, name: &str, body: &str) -> String {
+    format!("---\napiVersion: {api}\nkind: {kind}\nmetadata: {{name: {name}}}\n{body}\n")
+}
+
+fn node(name: &str, labels: &str) -> String {
+    let status = "status: {allocatable: {cpu: 4, memory: 16Gi}, nodeInfo: {kubeletVersion: v1.33.4}}";
+    object("v1", "Node", &format!("{name}, labels: {{{labels}}}"), status)
+}
+
+fn node_pool(spec: &str) -> String {
+    object("karpenter.sh/v1", "NodePool", "default", &format!("spec: {{{spec}}}"))
+}
+
+fn annotated(annotation: &str) -> String {
+    deployment("", "").replace("metadata: {labels:", &format!("metadata: {{annotations: {{{annotation}}}, labels:"))
+}
+
+fn pod(name: &str, node: &str) -> String {
+    let body = format!(
+        "spec: {{nodeName: {node}, hostNetwork: true, containers: [{{name: main}}]}}\nstatus: {{phase: Running}}"
+    );
+    object("v1", "Pod", &format!("{name}, namespace: kube-system"), &body)
+}
+
+/// The `strategy.*` rows of a pool.
+fn own(found: &Imported, pool: &str) -> Vec<String> {
+    let is_it = |table: &&super::super::sheet::Table| {
+        table.header == "[[node_pool]]" && table.rows[0].value == format!("\"{pool}\"")
+    };
+    let rows = &found.tables.iter().find(is_it).expect("the pool exists").rows;
+    rows.iter().filter_map(|row| Some(format!("{} = {}", row.key.strip_prefix("strategy.")?, row.value))).collect()
+}
+
+fn setting(found: &Imported, key: &str) -> String {
+    value(found, "[strategy]", key).unwrap_or_default().replace('"', "")
+}
+
+fn load(found: &Imported) -> Scenario {
+    scenario::parse("imported", &found.scenario, &[], None)
+        .unwrap_or_else(|error| panic!("{error}\n{}", found.scenario))
+}
+
+fn run(text: &str) -> Outcome {
+    load(&imported(text)).run(1).expect("it runs")
+}
+
+fn assert_stalls(text: &str, blocker: &str) {
+    let upgrade = run(text).upgrade;
+    assert_eq!(upgrade.result, UpgradeResult::Stalled);
+    assert!(upgrade.blocker.as_deref().is_some_and(|text| text.contains(blocker)), "{:?}", upgrade.blocker);
+}
+
+#[test]
+fn karpenter_keeps_its_pool_and_budget_beside_managed_node_groups() {
+    let text = node("a", EKS) + &node("k", KARPENTER) + &node_pool("disruption: {budgets: [{nodes: '0'}]}");
+    let found = imported(&text);
+    assert_eq!(setting(&found, "name"), "eks-managed");
+    assert_eq!(own(&found, "default"), ["name = \"karpenter-drift\"", "budget = 0"]);
+    assert_stalls(&text, "allows 0 nodes");
+    let found = imported_with(&text, &Options { strategy: Some("karpenter-drift".to_owned()), ..Options::default() });
+    assert_eq!((own(&found, "default"), own(&found, "system")), (vec!["budget = 0".to_owned()], vec![]));
+}
+
+#[test]
+fn tools_that_cannot_be_combined_are_reported() {
+    let found = imported(&(node("a", "kops.k8s.io/instancegroup: nodes") + &node("k", KARPENTER)));
+    assert!(loses(&found, "upgrade tool"));
+    assert_eq!(load(&found).strategy.name(), "kops");
+}
+
+#[test]
+fn the_smallest_active_budget_for_drift_applies() {
+    let of = |budgets: &str| imported(&node_pool(&format!("disruption: {{budgets: [{budgets}]}}")));
+    for (budgets, expected) in [
+        ("{nodes: 20%}, {nodes: '0', reasons: [Drifted]}", "0"),
+        ("{nodes: '0', reasons: [Underutilized]}, {nodes: 20%}", "20%"),
+        ("{nodes: '0', reasons: [Empty]}", "100%"),
+        ("{nodes: 100%}, {nodes: '2'}", "2"),
+        ("{nodes: 20%}, {nodes: '0', schedule: '@daily', duration: 24h}", "0"),
+    ] {
+        assert_eq!(setting(&of(budgets), "budget"), expected, "{budgets}");
+    }
+    let values = load(&of("{nodes: '0', schedule: 30 9 * * mon-fri, duration: 8h}")).strategy.values;
+    assert_eq!(["schedule", "duration"].map(|key| values.span(key)), [570, 480].map(crate::base::Span::mins));
+    assert!(loses(&of("{nodes: '0', schedule: '*/5 * * * *', duration: 10m}"), "budgets"));
+}
+
+#[test]
+fn each_part_of_a_split_node_pool_gets_the_whole_budget() {
+    let nodes = ["a", "b", "c", "d"].map(|name| node(name, &format!("{KARPENTER}, large: {}", name < "c"))).concat();
+    let pool = node_pool("disruption: {budgets: [{nodes: 50%}]}");
+    let found = imported(&(nodes + &pool + &deployment("nodeSelector: {large: 'true'}", "")));
+    assert_eq!((load(&found).spec.pools.len(), setting(&found, "budget").as_str()), (2, "2"));
+}
+
+#[test]
+fn kops_groups_have_their_own_pace_and_surge_only_on_aws() {
+    let kops =
+        |kind: &str, name: &str, spec: &str| object("kops.k8s.io/v1alpha2", kind, name, &format!("spec: {{{spec}}}"));
+    let groups =
+        kops("InstanceGroup", "fast", "rollingUpdate: {maxUnavailable: 100%}") + &kops("InstanceGroup", "slow", "");
+    let on = |cloud: &str| kops("Cluster", "shop", &format!("cloudProvider: {cloud}")) + &groups;
+    let live = node("a", "kops.k8s.io/instancegroup: fast") + &node("b", "kops.k8s.io/instancegroup: slow");
+    for found in [imported(&on("aws")), imported(&(on("aws") + &live))] {
+        assert_eq!((own(&found, "fast"), own(&found, "slow")), (vec!["max_unavailable = \"100%\"".to_owned()], vec![]));
+        assert_eq!(setting(&found, "max_surge"), "");
+    }
+    assert_eq!(setting(&imported(&on("gce")), "max_surge"), "0");
+}
+
+#[test]
+fn a_cluster_api_topology_gives_each_group_its_settings() {
+    let groups = "{name: a, deletion: {nodeDrainTimeoutSeconds: 5}, rollout: {strategy: {rollingUpdate: {maxSurge: 0}}}}, {name: b}";
+    let spec = format!("spec: {{topology: {{workers: {{machineDeployments: [{groups}]}}}}}}");
+    let found = imported(&object("cluster.x-k8s.io/v1beta2", "Cluster", "shop", &spec));
+    assert_eq!(own(&found, "a"), ["max_surge = 0", "node_drain_timeout = \"5s\""]);
+    assert!(own(&found, "b").is_empty());
+}
+
+#[test]
+fn eksctl_groups_have_their_own_tool_pace_and_pod_limit() {
+    let groups = "nodeGroups: [{name: own, maxPodsPerNode: 11}]\n\
+                  managedNodeGroups: [{name: a, desiredCapacity: 3}, {name: b, spot: true, updateConfig: {maxUnavailable: 2}}]";
+    let found = imported(&object("eksctl.io/v1alpha5", "ClusterConfig", "shop", groups));
+    assert_eq!(setting(&found, "name"), "eks-managed");
+    assert_eq!([own(&found, "own"), own(&found, "b")].concat(), ["name = \"eksctl\"", "max_unavailable = 2"]);
+    assert_eq!(value(&found, "[[node_pool]]", "max_pods").as_deref(), Some("11"));
+    assert!(loses(&found, "spot"));
+    assert_eq!(load(&found).run(1).expect("it runs").upgrade.result, UpgradeResult::Completed);
+}
+
+#[test]
+fn nodes_select_the_strategy_of_their_distribution() {
+    for (node, strategy) in [
+        (node("a", &format!("{KARPENTER}, eks.amazonaws.com/compute-type: auto")), "eks-auto"),
+        (node("a", "alpha.eksctl.io/nodegroup-name: a"), "eksctl"),
+        (node("a", "microk8s.io/cluster: 'true'"), "microk8s"),
+        (node("a", "").replace("v1.33.4", "v1.33.4+k0s"), "k0s-autopilot"),
+        (node("gk3-shop-pool-1", "cloud.google.com/gke-nodepool: pool"), "gke-autopilot"),
+        (node("m", "node-role.kubernetes.io/control-plane: ''") + &node("a", "agentpool: a"), "kubeadm"),
+    ] {
+        assert_eq!(setting(&imported(&node), "name"), strategy);
+    }
+}
+
+#[test]
+fn do_not_disrupt_on_a_pod_yields_only_to_time() {
+    assert_stalls(&(annotated(DO_NOT_DISRUPT) + &node_pool("")), "does not evict pod web");
+    let grace = node_pool("template: {spec: {terminationGracePeriod: 2h}}");
+    for text in [annotated(DO_NOT_DISRUPT) + &grace, annotated("karpenter.sh/do-not-disrupt: 2h") + &node_pool("")] {
+        let upgrade = run(&text).upgrade;
+        assert_eq!(upgrade.result, UpgradeResult::Completed);
+        assert!(upgrade.seconds > 7000.0, "{}", upgrade.seconds);
+    }
+    assert_eq!(run(&(annotated(DO_NOT_DISRUPT) + &node("a", EKS))).upgrade.result, UpgradeResult::Completed);
+}
+
+#[test]
+fn do_not_disrupt_on_a_node_outlasts_the_termination_grace_period() {
+    let protected = node(&format!("a, annotations: {{{DO_NOT_DISRUPT}}}"), KARPENTER);
+    let grace = node_pool("template: {spec: {terminationGracePeriod: 1h}}");
+    assert_stalls(&(protected + &grace), "does not replace node a");
+}
+
+#[test]
+fn autopilot_waits_for_a_pod_that_is_not_safe_to_evict() {
+    let web = annotated("cluster-autoscaler.kubernetes.io/safe-to-evict: 'false'");
+    let on = |name: &str| run(&(web.clone() + &node(name, "cloud.google.com/gke-nodepool: pool"))).upgrade.result;
+    assert_eq!((on("gk3-a"), on("gke-a")), (UpgradeResult::Horizon, UpgradeResult::Completed));
+}
+
+#[test]
+fn without_node_objects_the_pods_name_the_nodes() {
+    let found = imported(&(pod("kube-apiserver-m", "m") + &pod("x", "a") + &pod("y", "b")));
+    assert_eq!((found.apps, setting(&found, "name").as_str()), (2, "kubeadm"));
+    let scenario = load(&found);
+    assert_eq!((scenario.spec.control_plane.replicas, scenario.spec.control_plane.schedulable), (1, false));
+    let nodes: Vec<_> = scenario.layout.pools[0].nodes.iter().map(|node| (node.name.as_str(), node.zone.0)).collect();
+    assert_eq!(nodes, [("a", 0), ("b", 1)]);
+    let alone = load(&imported(&(pod("kube-apiserver-m", "m") + &deployment("", ""))));
+    assert!(alone.spec.control_plane.schedulable && alone.spec.pools.is_empty());
+}
+
+#[test]
+fn the_size_of_a_kind_node_is_assumed() {
+    let found = imported(&object("kind.x-k8s.io/v1alpha4", "Cluster", "dev", ""));
+    assert!(found.scenario.contains("control_plane.cpu = 1000  # assumed"), "{}", found.scenario);
+}

@@ -1,0 +1,78 @@
+//! `[node_pool.strategy]` and the version skew check.
+
+use super::{Refused, Scenario, parse, resolved};
+use crate::sim::outcome::UpgradeResult;
+
+/// Two pools of three nodes. `own` is added to pool `b`.
+fn text(strategy: &str, own: &str) -> String {
+    format!(
+        "schema = 1\ncluster.version = {{ from = \"1.33.4\", to = \"1.34.0\" }}\nstrategy = {{ {strategy} }}\n\
+         [[node_pool]]\nname = \"a\"\ncount = 3\n[[node_pool]]\nname = \"b\"\ncount = 3\n{own}\n"
+    )
+}
+
+fn read(strategy: &str, own: &str) -> Result<Scenario, Refused> {
+    parse("pools", &text(strategy, own), &[], None)
+}
+
+fn seconds(scenario: &Scenario) -> u64 {
+    let upgrade = scenario.run(1).expect("it runs").upgrade;
+    assert_eq!(upgrade.result, UpgradeResult::Completed, "{}: {:?}", scenario.strategy.name(), upgrade.blocker);
+    upgrade.seconds as u64
+}
+
+fn error(strategy: &str, own: &str) -> String {
+    read(strategy, own).expect_err("it is refused").to_string()
+}
+
+#[test]
+fn a_setting_applies_to_its_pool_only_and_survives_resolving() {
+    for name in ["kops", "eks-managed", "cluster-api"] {
+        let (name, fast) = (format!("name = \"{name}\""), "max_unavailable = 3");
+        let one = read(&name, &format!("strategy.{fast}")).expect("it is valid");
+        let (none, both) = (read(&name, "").expect("valid"), read(&format!("{name}, {fast}"), "").expect("valid"));
+        let times = [&both, &one, &none].map(seconds);
+        assert!(times[0] < times[1] && times[1] < times[2], "{name}: {times:?}");
+        assert_eq!(seconds(&parse("again", resolved(&one), &[], None).expect("it reads back")), times[1]);
+    }
+}
+
+#[test]
+fn a_pool_inherits_the_settings_that_it_does_not_give() {
+    let cluster = "name = \"gke-surge\", max_surge = 3";
+    let time = |own: &str| seconds(&read(cluster, own).expect("it is valid"));
+    assert_eq!(time("strategy.drain_limit = \"30m\""), time(""));
+}
+
+#[test]
+fn karpenter_runs_at_the_same_time_as_the_node_group_updates() {
+    let time = |own: &str| seconds(&read("name = \"eks-managed\"", own).expect("it is valid"));
+    assert_eq!(time("strategy = { name = \"karpenter-drift\", budget = 3 }"), time("upgrade = false"));
+}
+
+#[test]
+fn what_cannot_be_simulated_is_an_error() {
+    assert!(
+        error("name = \"kops\"", "strategy.name = \"karpenter-drift\"").contains("cannot be simulated in a cluster")
+    );
+    assert!(error("name = \"kured\"", "strategy.max_surge = 1").contains("cannot upgrade one node pool differently"));
+    assert!(error("name = \"kops\"", "strategy.cloudonly = true").contains("unknown key `cloudonly`"));
+    assert!(error("name = \"eks-managed\"", "strategy.name = \"eksctll\"").contains("did you mean `eksctl`?"));
+}
+
+#[test]
+fn another_strategy_keeps_what_it_can_and_warns_about_the_rest() {
+    let text = text("name = \"eks-managed\"", "strategy = { name = \"karpenter-drift\", budget = 2 }");
+    let under = |name: &str| parse("pools", &text, &[], Some(name)).expect("it is valid");
+    assert!(resolved(&under("gke-surge")).contains("[node_pool.strategy]\nname = \"karpenter-drift\"\nbudget = 2\n"));
+    let kops = under("kops");
+    assert!(!resolved(&kops).contains("[node_pool.strategy]"));
+    assert!(kops.warnings.messages().any(|text| text.contains("`karpenter-drift` cannot be simulated")));
+}
+
+#[test]
+fn a_kubelet_that_would_break_the_skew_policy_is_refused() {
+    let with = |version: &str| format!("nodes = [{{ name = \"old\", version = \"{version}\" }}]");
+    assert!(error("name = \"eks-managed\"", &with("1.30.4")).contains("node old runs kubelet 1.30.4"));
+    assert!(read("name = \"eks-managed\"", &with("1.31.0")).is_ok());
+}

@@ -1,0 +1,30 @@
+//! Strategies on nodes that start out on an older minor version, or cordoned.
+
+use super::{Simulation, Watch};
+use crate::scenario::parse;
+use crate::strategy::{CATALOG, Target};
+
+const CLUSTER: &str = r#"
+schema = 1
+cluster.version = { from = "1.33.4", to = "1.34.0" }
+strategy.name = "none"
+
+[[node_pool]]
+name = "workers"
+count = 3
+nodes = [{ name = "old", version = "1.31.0" }, { name = "closed", cordoned = true }]
+"#;
+
+#[test]
+fn every_strategy_upgrades_old_and_cordoned_nodes() {
+    let mut left_behind = Vec::new();
+    for strategy in CATALOG.iter().filter(|it| it.target == Target::Needed && it.entry.name != "plan") {
+        let scenario = parse("old", CLUSTER, &[], Some(strategy.entry.name)).expect("it is valid");
+        let mut run = Simulation::new(&scenario, 1, false).expect("it starts");
+        run.go(&scenario, Watch::default()).expect("it runs");
+        let workers = run.world.cloud().instances().iter().filter(|it| it.running && it.pool.is_some());
+        let old = workers.filter(|it| it.version != scenario.spec.control_plane.to);
+        left_behind.extend(old.map(|it| format!("{}: {}", strategy.entry.name, it.label)));
+    }
+    assert_eq!(left_behind, Vec::<String>::new());
+}

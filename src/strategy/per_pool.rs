@@ -1,0 +1,201 @@
+//! Node pools with their own rolling settings or their own upgrade tool.
+//!
+//! The cluster's strategy always upgrades the control plane. In a strategy that is a [`Run`], a pool replaces the last
+//! stage with that of its own tool. kOps has its own state machine, so its pools can differ only in their settings.
+
+use super::kops::{self, Era};
+use super::machinery::Run;
+use super::{
+    Actor, StrategyEntry, aks, aks_auto_upgrade, cluster_api, eks_auto, eks_managed, eksctl, gardener_mcm,
+    gke_autopilot, gke_blue_green, gke_surge, karpenter_drift, karpenter_expiration, kubeadm, kubeone, openshift_mco,
+};
+use crate::config::Values;
+use crate::world::ids::PoolId;
+
+/// A strategy that upgrades each node pool separately.
+#[derive(Debug)]
+pub(crate) struct PoolTool {
+    pub(crate) strategy: &'static StrategyEntry,
+    /// The settings that may differ between pools. The others apply to the whole cluster.
+    pub(crate) keys: &'static [&'static str],
+    family: Family,
+    engine: Engine,
+}
+
+/// Tools of one family can upgrade pools of the same cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Family {
+    Eks,
+    Gke,
+    Aks,
+    /// Karpenter can also run beside the tools of other families.
+    Karpenter,
+    /// The tool shares a cluster only with Karpenter.
+    Alone,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Engine {
+    Stages(fn(&Values) -> Run),
+    Kops(Era),
+}
+
+const KOPS: &[&str] = &["max_surge", "max_unavailable", "drain_and_terminate"];
+const EKS: &[&str] = &["max_unavailable", "force", "eviction_limit", "post_drain_wait", "node_timeout"];
+const AKS: &[&str] = &[
+    "max_surge",
+    "max_unavailable",
+    "drain_timeout",
+    "node_soak_duration",
+    "undrainable_node_behavior",
+    "max_blocked_nodes",
+    "node_timeout",
+];
+
+const fn staged(
+    strategy: &'static StrategyEntry,
+    family: Family,
+    run: fn(&Values) -> Run,
+    keys: &'static [&'static str],
+) -> PoolTool {
+    PoolTool { strategy, keys, family, engine: Engine::Stages(run) }
+}
+
+const fn kops_of(strategy: &'static StrategyEntry, era: Era) -> PoolTool {
+    PoolTool { strategy, keys: KOPS, family: Family::Alone, engine: Engine::Kops(era) }
+}
+
+/// Every strategy that a `[[node_pool]]` can configure.
+pub(crate) static POOL_TOOLS: &[PoolTool] = &[
+    kops_of(&kops::KOPS, Era::NOW),
+    kops_of(&kops::KOPS_1_30, Era::OF_1_30),
+    kops_of(&kops::KOPS_1_15, Era::OF_1_15),
+    kops_of(&kops::KOPS_2018, Era::OF_2018),
+    staged(&eks_managed::EKS_MANAGED, Family::Eks, |it| Run::new(eks_managed::plan(it, true)), EKS),
+    staged(&eks_managed::EKS_MANAGED_MINIMAL, Family::Eks, |it| Run::new(eks_managed::plan(it, false)), EKS),
+    staged(&eks_auto::EKS_AUTO, Family::Eks, eks_auto::run, &["budget", "termination_grace_period", "command_timeout"]),
+    staged(
+        &eksctl::EKSCTL,
+        Family::Eks,
+        |it| Run::new(eksctl::plan(it)),
+        &["parallel", "drain_timeout", "max_grace_period", "disable_eviction"],
+    ),
+    staged(
+        &gke_surge::GKE_SURGE,
+        Family::Gke,
+        |it| Run::new(gke_surge::plan(it)),
+        &["max_surge", "max_unavailable", "drain_limit", "node_timeout"],
+    ),
+    staged(
+        &gke_blue_green::GKE_BLUE_GREEN,
+        Family::Gke,
+        |it| Run::new(gke_blue_green::plan(it)),
+        &["batch", "batch_soak_duration", "node_pool_soak_duration", "drain_limit", "node_timeout"],
+    ),
+    staged(&gke_autopilot::GKE_AUTOPILOT, Family::Gke, gke_autopilot::run, &["nodes_at_once", "spot", "drain_limit"]),
+    staged(&aks::AKS_ROLLING, Family::Aks, |it| Run::new(aks::rolling(it)), AKS),
+    staged(
+        &aks::AKS_BLUE_GREEN,
+        Family::Aks,
+        |it| Run::new(aks::second_pool(it)),
+        &["drain_batch_size", "drain_timeout", "batch_soak_duration", "final_soak_duration"],
+    ),
+    staged(&aks_auto_upgrade::AKS_AUTO_UPGRADE, Family::Alone, |it| Run::new(aks_auto_upgrade::plan(it)), AKS),
+    staged(
+        &karpenter_drift::KARPENTER_DRIFT,
+        Family::Karpenter,
+        karpenter_drift::run,
+        &["budget", "scheduled_budget", "schedule", "duration", "termination_grace_period", "command_timeout"],
+    ),
+    staged(
+        &karpenter_expiration::KARPENTER_EXPIRATION,
+        Family::Karpenter,
+        karpenter_expiration::run,
+        &["of_one_age", "termination_grace_period"],
+    ),
+    staged(
+        &cluster_api::CLUSTER_API,
+        Family::Alone,
+        |it| Run::new(cluster_api::plan(it)),
+        &["max_surge", "max_unavailable", "min_ready_seconds", "node_drain_timeout"],
+    ),
+    staged(
+        &gardener_mcm::GARDENER_MCM,
+        Family::Alone,
+        |it| Run::new(gardener_mcm::plan(it)),
+        &["max_surge", "max_unavailable", "machine_creation_timeout", "machine_drain_timeout", "max_evict_retries"],
+    ),
+    staged(&kubeadm::KUBEADM, Family::Alone, |it| Run::new(kubeadm::plan(it)), &["workers_at_once", "drain_timeout"]),
+    staged(&kubeone::KUBEONE, Family::Alone, |it| Run::new(kubeone::plan(it)), &["max_surge", "max_unavailable"]),
+    staged(&openshift_mco::OPENSHIFT_MCO, Family::Alone, |it| Run::new(openshift_mco::plan(it)), &["max_unavailable"]),
+];
+
+/// A node pool's tool, with a value for each of the tool's settings.
+#[derive(Clone, Debug)]
+pub(crate) struct PoolStrategy {
+    pub(crate) pool: PoolId,
+    pub(crate) tool: &'static PoolTool,
+    pub(crate) values: Values,
+}
+
+impl PoolTool {
+    /// The tool with this strategy name.
+    pub(crate) fn find(name: &str) -> Option<&'static PoolTool> {
+        POOL_TOOLS.iter().find(|tool| tool.name() == name)
+    }
+
+    pub(crate) fn name(&self) -> &'static str {
+        self.strategy.entry.name
+    }
+
+    /// Whether `other` can upgrade a node pool of a cluster that has this strategy.
+    pub(crate) fn accepts(&self, other: &PoolTool) -> bool {
+        let is_related =
+            other.family == Family::Karpenter || other.family == self.family && self.family != Family::Alone;
+        self.name() == other.name() || is_related && matches!(self.engine, Engine::Stages(_))
+    }
+
+    /// The actor of this strategy. It must [accept](PoolTool::accepts) the tool of each of `pools`.
+    pub(crate) fn actor(&self, values: &Values, pools: &[PoolStrategy]) -> Box<dyn Actor> {
+        match self.engine {
+            Engine::Kops(era) => kops::with_pools(values, era, pools.iter().map(|own| (own.pool, &own.values))),
+            Engine::Stages(build) => {
+                let add = |run: Run, own: &PoolStrategy| match own.tool.engine {
+                    Engine::Stages(build) => run.with_pool(own.pool, &build(&own.values)),
+                    Engine::Kops(_) => run,
+                };
+                Box::new(pools.iter().fold(build(values), add))
+            }
+        }
+    }
+}
+
+/// Whether the strategy named `pool` can upgrade a node pool of a cluster whose strategy is named `cluster`.
+pub(crate) fn can_combine(cluster: &str, pool: &str) -> bool {
+    PoolTool::find(cluster).zip(PoolTool::find(pool)).is_some_and(|(cluster, pool)| cluster.accepts(pool))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_tool_has_its_keys_and_builds_the_actor_of_its_strategy() {
+        for tool in POOL_TOOLS {
+            let entry = tool.strategy.entry;
+            for key in tool.keys {
+                assert!(entry.settings.iter().any(|setting| setting.key == *key), "{}: {key}", entry.name);
+            }
+            let values = entry.defaults();
+            assert_eq!(format!("{:?}", tool.actor(&values, &[])), format!("{:?}", (tool.strategy.build)(&values)));
+        }
+    }
+
+    #[test]
+    fn tools_combine_within_a_provider_and_with_karpenter() {
+        assert!(can_combine("eks-managed", "eksctl") && can_combine("aks-rolling", "karpenter-drift"));
+        assert!(can_combine("kops", "kops") && can_combine("cluster-api", "karpenter-drift"));
+        assert!(!can_combine("eks-managed", "gke-surge") && !can_combine("kops", "karpenter-drift"));
+        assert!(!can_combine("kubeadm", "cluster-api") && !can_combine("kured", "kured"));
+    }
+}
