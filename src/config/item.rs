@@ -357,7 +357,7 @@ impl<'a> Item<'a> {
         None
     }
 
-    fn unfit<T>(&self, what: &str) -> Option<T> {
+    pub(crate) fn unfit<T>(&self, what: &str) -> Option<T> {
         self.misread(code::VALUE, format!("`{}`: {what}", self.path))
     }
 

@@ -8,7 +8,7 @@ use crate::base::{Span, Time};
 use crate::config::quantity::{LONGEST, span};
 use crate::config::{Item, Problem, Reader, code, resolved};
 use crate::fault::{Aim, FaultEntry, FaultSpec, Target, Trigger};
-use crate::world::spec::Spec;
+use crate::world::spec::{Layout, Spec};
 
 /// The word for a fault that is never repaired.
 const NEVER: &str = "never";
@@ -16,13 +16,30 @@ const NEVER: &str = "never";
 /// The word for all targets.
 const EACH: &str = "each";
 
+/// The cluster whose nodes, pods and workloads a fault can name.
+#[derive(Clone, Copy)]
+pub(super) struct Cluster<'c> {
+    pub(super) spec: &'c Spec,
+    pub(super) layout: &'c Layout,
+}
+
+impl Cluster<'_> {
+    /// The name by position, such as `workers-2`, of the listed node that has this real name.
+    fn position_of(self, name: &str) -> Option<String> {
+        let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
+        std::iter::once(("master", &self.layout.control_plane)).chain(pools).find_map(|(prefix, group)| {
+            Some(format!("{prefix}-{}", group.nodes.iter().position(|node| node.name == name)? + 1))
+        })
+    }
+}
+
 /// Reads all faults.
-pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, spec: &Spec) -> Vec<FaultSpec> {
-    item.tables().into_iter().filter_map(|reader| table(lower, reader, spec)).flatten().collect()
+pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, cluster: Cluster<'_>) -> Vec<FaultSpec> {
+    item.tables().into_iter().filter_map(|reader| table(lower, reader, cluster)).flatten().collect()
 }
 
 /// One table: a fault, or one for each target.
-fn table(lower: &mut Lower<'_>, mut reader: Reader<'_>, spec: &Spec) -> Option<Vec<FaultSpec>> {
+fn table(lower: &mut Lower<'_>, mut reader: Reader<'_>, cluster: Cluster<'_>) -> Option<Vec<FaultSpec>> {
     let kind_item = reader.required("kind");
     let Some(kind) = kind_item.string().and_then(|name| kind_named(lower, &kind_item, name)) else {
         reader.abandon();
@@ -30,8 +47,8 @@ fn table(lower: &mut Lower<'_>, mut reader: Reader<'_>, spec: &Spec) -> Option<V
     };
     lower.page.header("[[fault]]");
     lower.page.line(&format!("kind = {}", quoted(kind.entry.name)));
-    let targets = targets(lower, &mut reader, kind, spec);
-    let trigger = trigger(lower, &mut reader, spec);
+    let targets = targets(lower, &mut reader, kind, cluster);
+    let trigger = trigger(lower, &mut reader, cluster);
     let lasting = match &kind.lasting {
         None => Some(None),
         Some(default) => lasting(lower, &reader.optional("lasting"), default.default, default.source),
@@ -63,7 +80,12 @@ fn kind_named(lower: &Lower<'_>, item: &Item<'_>, name: &str) -> Option<&'static
     }
 }
 
-fn targets(lower: &mut Lower<'_>, reader: &mut Reader<'_>, kind: &FaultEntry, spec: &Spec) -> Option<Vec<Target>> {
+fn targets(
+    lower: &mut Lower<'_>,
+    reader: &mut Reader<'_>,
+    kind: &FaultEntry,
+    cluster: Cluster<'_>,
+) -> Option<Vec<Target>> {
     match kind.aim {
         Aim::Api => return Some(vec![Target::Api]),
         Aim::Plan => return Some(vec![Target::Plan]),
@@ -76,9 +98,10 @@ fn targets(lower: &mut Lower<'_>, reader: &mut Reader<'_>, kind: &FaultEntry, sp
     let label = item.string()?;
     lower.page.line(&format!("target = {}", quoted(label)));
     if label == EACH {
-        return Some(Target::all(kind.aim, spec));
+        return Some(Target::all(kind.aim, cluster.spec));
     }
-    match Target::resolve(label, kind.aim, spec) {
+    let resolve = |label: &str| Target::resolve(label, kind.aim, cluster.spec);
+    match resolve(label).or_else(|unknown| cluster.position_of(label).map_or(Err(unknown), |label| resolve(&label))) {
         Ok(target) => Some(vec![target]),
         Err(unknown) => {
             let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.what, item.place());
@@ -89,10 +112,10 @@ fn targets(lower: &mut Lower<'_>, reader: &mut Reader<'_>, kind: &FaultEntry, sp
 }
 
 /// `at` or `every`.
-fn trigger(lower: &mut Lower<'_>, reader: &mut Reader<'_>, spec: &Spec) -> Option<Trigger> {
+fn trigger(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> Option<Trigger> {
     let every = reader.optional("every");
     match every.is_given() {
-        false => at(lower, reader, spec),
+        false => at(lower, reader, cluster),
         true => by_rate(lower, reader, &every),
     }
 }
@@ -115,7 +138,7 @@ fn by_rate(lower: &mut Lower<'_>, reader: &mut Reader<'_>, every: &Item<'_>) -> 
 }
 
 /// `at = "5m"`, or `at = "master-2:transition"` and perhaps `offset`, which a time takes, too.
-fn at(lower: &mut Lower<'_>, reader: &mut Reader<'_>, spec: &Spec) -> Option<Trigger> {
+fn at(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> Option<Trigger> {
     let (at, offset_item) = (reader.required("at"), reader.optional("offset"));
     let offset = offset_item.span();
     if offset_item.is_given() && offset.is_none() {
@@ -126,7 +149,12 @@ fn at(lower: &mut Lower<'_>, reader: &mut Reader<'_>, spec: &Spec) -> Option<Tri
     let trigger = match text {
         // Only a number begins with a digit, so that a mistake in a time is told as one.
         Some(text) if !text.trim_start().starts_with(|c: char| c.is_ascii_digit() || c == '-') => {
-            match Trigger::phase(text, offset, spec) {
+            let resolve = |text: &str| Trigger::phase(text, offset, cluster.spec);
+            let by_node_name = || {
+                let (node, phase) = text.split_once(':')?;
+                Some(resolve(&format!("{}:{phase}", cluster.position_of(node)?)))
+            };
+            match resolve(text).or_else(|unknown| by_node_name().unwrap_or(Err(unknown))) {
                 Ok(trigger) => Some(trigger),
                 Err(unknown) => {
                     let problem = Problem::error(code::UNKNOWN_CHOICE, unknown.what, at.place());

@@ -104,7 +104,7 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     let given =
         checks::Given { spec: &spec, layout: &layout, cluster: given, pools: &pools, apps: &apps, strategy: &strategy };
     checks::report(&given, problems);
-    let faults = fault::read(&mut lower, &reader.optional("fault"), &spec);
+    let faults = fault::read(&mut lower, &reader.optional("fault"), fault::Cluster { spec: &spec, layout: &layout });
     let beside = beside::read(&mut lower, &reader.optional("actor"), &spec);
     reader.finish();
     let (spec, resolved) = (Arc::new(spec), lower.page.text().to_owned());

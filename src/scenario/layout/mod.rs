@@ -37,9 +37,7 @@ impl<'a> Keys<'_, 'a> {
 /// Parses a string, or each string of an array.
 fn parsed<T: FromStr<Err = String>>(item: &Item<'_>) -> Vec<T> {
     let items = if item.is_string() { vec![item.clone()] } else { item.items() };
-    let parse = |item: &Item<'_>| {
-        item.string()?.parse().map_err(|why| item.error(code::VALUE, format!("`{}`: {why}", item.path()))).ok()
-    };
+    let parse = |item: &Item<'_>| item.string()?.parse().map_or_else(|why: String| item.unfit(&why), Some);
     items.iter().filter_map(parse).collect()
 }
 

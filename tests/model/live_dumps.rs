@@ -1,0 +1,140 @@
+//! Imported nodes, pods and scheduling constraints, from the manifests to the outcome of the upgrade.
+
+use rollproof::import::{Files, Options, import};
+use rollproof::scenario;
+use rollproof::sim::Outcome;
+use rollproof::sim::outcome::{UpgradeResult, Verdict};
+
+use crate::common::run;
+
+fn node(name: &str, labels: &str, kubelet: &str) -> String {
+    format!(
+        "---\napiVersion: v1\nkind: Node\nmetadata: {{name: {name}, labels: {{{labels}}}}}\n\
+         status: {{allocatable: {{cpu: '4', memory: 16Gi, pods: '110'}}, nodeInfo: {{kubeletVersion: {kubelet}}}}}\n"
+    )
+}
+
+/// Three nodes in two zones. Only `n1` is arm64.
+fn nodes() -> String {
+    let one = |(name, zone, arch)| {
+        node(name, &format!("topology.kubernetes.io/zone: {zone}, kubernetes.io/arch: {arch}"), "v1.33.4")
+    };
+    [("n1", "a", "arm64"), ("n2", "b", "amd64"), ("n3", "b", "amd64")].map(one).concat()
+}
+
+/// A Deployment with `maxUnavailable: 1`, and with these further fields in its pod spec.
+fn deployment(name: &str, namespace: &str, replicas: u32, pod: &str) -> String {
+    let head = format!("metadata: {{name: {name}, namespace: {namespace}}}");
+    let selector = format!("selector: {{matchLabels: {{app: {name}}}}}");
+    format!(
+        "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\n{head}\nspec: {{maxUnavailable: 1, {selector}}}\n\
+         ---\napiVersion: apps/v1\nkind: Deployment\n{head}\nspec:\n  replicas: {replicas}\n  {selector}\n  template:\n    \
+         metadata: {{labels: {{app: {name}}}}}\n    spec: {{containers: [{{name: main, image: shop/main}}], {pod}}}\n"
+    )
+}
+
+fn web(replicas: u32, pod: &str) -> String {
+    deployment("web", "default", replicas, pod)
+}
+
+fn pod(name: &str, node: &str, ready: &str) -> String {
+    format!(
+        "---\napiVersion: v1\nkind: Pod\nmetadata: {{name: {name}, labels: {{app: web}}}}\n\
+         spec: {{nodeName: {node}, containers: [{{name: main, image: shop/main}}]}}\n\
+         status: {{phase: Running, conditions: [{{type: Ready, status: '{ready}'}}]}}\n"
+    )
+}
+
+fn anti_affinity(app: &str, key: &str, more: &str) -> String {
+    format!(
+        "affinity: {{podAntiAffinity: {{requiredDuringSchedulingIgnoredDuringExecution: \
+         [{{labelSelector: {{matchLabels: {{app: {app}}}}}, topologyKey: {key}, {more}}}]}}}}"
+    )
+}
+
+fn outcome(manifests: &str) -> Outcome {
+    let options = Options { strategy: Some("kubeadm".to_owned()), ..Options::default() };
+    let imported = import(&Files::of_text("all.yaml", manifests).expect("valid YAML"), &options).expect("it imports");
+    let scenario = scenario::parse("imported.toml", &imported.scenario, &[], None);
+    run(&scenario.unwrap_or_else(|refused| panic!("{refused}")), 1)
+}
+
+#[test]
+fn an_unready_pod_in_a_dump_blocks_the_drain() {
+    let cluster = nodes() + &web(3, "") + &pod("web-a", "n1", "True") + &pod("web-b", "n2", "True");
+    assert!(outcome(&(cluster.clone() + &pod("web-c", "n3", "False"))).upgrade.is_blocked_by_pdb());
+    assert_eq!(outcome(&(cluster + &pod("web-c", "n3", "True"))).upgrade.result, UpgradeResult::Completed);
+}
+
+#[test]
+fn a_workloads_status_stands_in_for_pods_that_were_not_dumped() {
+    let status = "status: {observedGeneration: 1, replicas: 3, readyReplicas: 2}\n";
+    assert!(outcome(&(nodes() + &web(3, "") + status)).upgrade.is_blocked_by_pdb());
+}
+
+#[test]
+fn replicas_that_share_a_node_are_evicted_together() {
+    let unprotected = web(2, "").replace("maxUnavailable: 1", "maxUnavailable: 2");
+    let outcome = outcome(&(nodes() + &unprotected + &pod("web-a", "n2", "True") + &pod("web-b", "n2", "True")));
+    assert_eq!(outcome.pods.min_ready["web"], 0);
+    assert!(outcome.upgrade.steps.iter().any(|step| step.unit == "n2"), "nodes keep their names");
+}
+
+#[test]
+fn pods_that_only_one_node_can_take_block_its_drain() {
+    for selector in ["kubernetes.io/arch: arm64", "topology.kubernetes.io/zone: a"] {
+        let outcome = outcome(&(nodes() + &web(2, &format!("nodeSelector: {{{selector}}}"))));
+        assert!(outcome.upgrade.is_blocked_by_pdb(), "{selector}");
+    }
+}
+
+#[test]
+fn pinned_pods_and_pods_that_tolerate_a_cordon_return_to_the_drained_node() {
+    let only_n1 = "nodeSelector: {kubernetes.io/arch: arm64}, tolerations: [{operator: Exists}]";
+    for pod in ["nodeName: n1", only_n1] {
+        let outcome = outcome(&(nodes() + &web(2, pod)));
+        assert!(!outcome.upgrade.is_blocked_by_pdb() && outcome.pods.moves >= 2, "{pod}");
+    }
+}
+
+#[test]
+fn zone_anti_affinity_allows_one_pod_in_each_zone() {
+    let outcome = outcome(&(nodes() + &web(3, &anti_affinity("web", "topology.kubernetes.io/zone", ""))));
+    assert_eq!(outcome.existing_problems, ["1 of 3 pods of web is Pending"]);
+    assert!(outcome.upgrade.is_blocked_by_pdb());
+}
+
+#[test]
+fn anti_affinity_reaches_another_namespace_only_if_it_says_so() {
+    let db = deployment("db", "data", 3, &anti_affinity("db", "kubernetes.io/hostname", ""));
+    for (scope, pending) in [("", 0), ("namespaces: [data]", 1), ("namespaceSelector: {}", 1)] {
+        let outcome = outcome(&(nodes() + &db + &web(1, &anti_affinity("db", "kubernetes.io/hostname", scope))));
+        assert_eq!(outcome.existing_problems.len(), pending, "{scope}");
+    }
+}
+
+#[test]
+fn a_spread_constraint_that_selects_other_pods_does_not_limit_these() {
+    let spread = |app: &str| {
+        format!(
+            "topologySpreadConstraints: [{{maxSkew: 1, minDomains: 3, topologyKey: topology.kubernetes.io/zone, \
+             whenUnsatisfiable: DoNotSchedule, labelSelector: {{matchLabels: {{app: {app}}}}}}}]"
+        )
+    };
+    assert_eq!(outcome(&(nodes() + &web(4, &spread("web")))).existing_problems, ["2 of 4 pods of web are Pending"]);
+    assert!(outcome(&(nodes() + &web(4, &spread("other")))).existing_problems.is_empty());
+}
+
+#[test]
+fn a_quota_below_current_use_rejects_replacements() {
+    let quota = "---\napiVersion: v1\nkind: ResourceQuota\nmetadata: {name: small}\nspec: {hard: {pods: '1'}}\n";
+    let outcome = outcome(&(nodes() + quota + &web(2, "") + &pod("web-a", "n1", "True") + &pod("web-b", "n2", "True")));
+    assert!(outcome.upgrade.blocker.is_some_and(|why| why.contains("ResourceQuota default/small (pods)")));
+}
+
+#[test]
+fn an_older_kubelet_is_reported_and_upgraded() {
+    let outcome = outcome(&(nodes() + &node("old", "", "v1.32.9") + &web(2, "")));
+    assert_eq!(outcome.existing_problems, ["node old runs kubelet 1.32.9, while the control plane runs 1.33.4"]);
+    assert!(outcome.verdict != Verdict::Refuted && outcome.upgrade.steps.iter().any(|step| step.unit == "old"));
+}
