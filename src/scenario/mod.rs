@@ -27,8 +27,6 @@ mod plane_records;
 mod pool;
 mod pool_records;
 mod pool_strategy;
-#[cfg(test)]
-mod pool_strategy_tests;
 mod presets;
 mod probe;
 mod record;

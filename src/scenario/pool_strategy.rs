@@ -115,7 +115,7 @@ impl PoolStrategies {
 }
 
 /// Adapts the pools to `--strategy`, which replaces the strategy named `old` with `new`. A pool keeps a tool of its own
-/// if the two can be combined, and otherwise the settings that `new` has too. Everything else is dropped with a warning.
+/// if the two can be combined, and otherwise the settings that `new` has too. The rest is dropped with a warning.
 pub(super) fn replace(root: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) {
     let Some(ValueKind::Array(pools)) = root.get_mut("node_pool").map(|value| &mut value.kind) else { return };
     for pool in pools.iter_mut().filter(|_| old != Some(new)) {

@@ -27,8 +27,8 @@ pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
             count => format!(" ({count} nodes of pool `{}` are too old)", pool.spec.name),
         };
         let message = format!(
-            "cannot upgrade the control plane to {}.{}: node {name} runs kubelet {kubelet}, and the version skew policy \
-             allows it to be at most {} minor versions older than kube-apiserver{others}",
+            "cannot upgrade the control plane to {}.{}: node {name} runs kubelet {kubelet}, and the version skew \
+             policy allows it to be at most {} minor versions older than kube-apiserver{others}",
             server.major,
             server.minor,
             Behaviour::of(kubelet).kubelet_skew

@@ -35,8 +35,8 @@ static ENTRY: Entry = Entry {
               Otherwise the node is removed from load balancers and drained, critical pods last. The drain has no \
               timeout unless terminationGracePeriod is set. In that case, a pod blocked by a PDB is deleted early \
               enough for its own termination grace period to end with the node's.\n\n\
-              A node annotated karpenter.sh/do-not-disrupt is never replaced. A pod with that annotation has the effect \
-              of a blocking PDB.\n\n\
+              A node annotated karpenter.sh/do-not-disrupt is never replaced. A pod with that annotation has the \
+              effect of a blocking PDB.\n\n\
               rollproof launches one replacement per node, whereas Karpenter computes the capacity that the pods need.",
     settings: &SETTINGS,
     sources: &[

@@ -27,7 +27,7 @@ impl Pool {
             None => self.lost.push(Lost {
                 field: format!("rolling update setting for `{key}`"),
                 reason: format!(
-                    "the value is invalid or out of range, so the default is used; set `strategy.{key}` for this node pool"
+                    "the value is invalid or too large, so the default is used; set this pool's `strategy.{key}`"
                 ),
                 spot: at.spot(),
             }),

@@ -3,7 +3,6 @@
 mod apps;
 mod cluster;
 mod forms;
-mod tools;
 mod users;
 
 use super::{Files, Imported, Options, Wanted, import};

@@ -84,10 +84,10 @@ pub(in crate::scenario) fn app() -> Vec<(&'static str, Json)> {
     let preempts = "Whether a Pending pod may preempt pods of lower priority. False is preemptionPolicy: Never.";
     let pods = "The pods that exist before the upgrade, by ordinal for a StatefulSet. A node name stands for a Ready pod \
                 on that node. The scheduler places any remaining replicas.";
-    let do_not_disrupt = "Keeps Karpenter from evicting the pods (karpenter.sh/do-not-disrupt): true, or a duration that \
-                          counts from each pod's creation.";
-    let safe_to_evict = "The annotation cluster-autoscaler.kubernetes.io/safe-to-evict. If false, the cluster autoscaler \
-                         does not remove the pods' nodes, and GKE Autopilot keeps each pod for 7 days.";
+    let do_not_disrupt = "Keeps Karpenter from evicting the pods (karpenter.sh/do-not-disrupt): true, or a duration \
+                          that counts from each pod's creation.";
+    let safe_to_evict = "The annotation cluster-autoscaler.kubernetes.io/safe-to-evict. If false, the cluster \
+                         autoscaler does not remove the pods' nodes, and GKE Autopilot keeps a pod for 7 days.";
     vec![
         ("do_not_disrupt", json!({ "type": ["boolean", "string"], "default": false, "description": do_not_disrupt })),
         ("safe_to_evict", json!({ "type": "boolean", "description": safe_to_evict })),

@@ -287,7 +287,7 @@ impl ClusterAutoscaler {
         if keeper(node, seen).is_some() || (self.skip_critical && self.has_system_pod(node, seen)) {
             return false;
         }
-        // The FAQ's "types of pods that can prevent CA from removing a node". The safe-to-evict annotation overrides them.
+        // The FAQ's "types of pods that can prevent CA from removing a node". `safe-to-evict` overrides them.
         let fixed = |asked: &AppSpec| asked.volume.is_some_and(|volume| volume.on_node);
         let keeps = |asked: &AppSpec| asked.local_data || asked.keeper == Keeper::Nobody || fixed(asked);
         let is_safe =

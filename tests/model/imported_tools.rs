@@ -1,8 +1,9 @@
 //! Upgrade tools and their settings per node pool, protective annotations, and self-hosted control planes.
 
-use super::*;
-use crate::scenario::{self, Scenario};
-use crate::sim::outcome::{Outcome, UpgradeResult};
+use rollproof::base::Span;
+use rollproof::import::{Files, Imported, Options, import};
+use rollproof::scenario::{self, Scenario};
+use rollproof::sim::outcome::{Outcome, UpgradeResult};
 
 const EKS: &str = "eks.amazonaws.com/nodegroup: system";
 const KARPENTER: &str = "karpenter.sh/nodepool: default";
@@ -21,8 +22,15 @@ fn node_pool(spec: &str) -> String {
     object("karpenter.sh/v1", "NodePool", "default", &format!("spec: {{{spec}}}"))
 }
 
+/// A Deployment `web` with these fields in its pod spec.
+fn deployment(pod: &str) -> String {
+    let template = format!("metadata: {{labels: {{app: web}}}}, spec: {{containers: [{{name: web}}], {pod}}}");
+    let spec = format!("spec: {{selector: {{matchLabels: {{app: web}}}}, template: {{{template}}}}}");
+    object("apps/v1", "Deployment", "web", &spec)
+}
+
 fn annotated(annotation: &str) -> String {
-    deployment("", "").replace("metadata: {labels:", &format!("metadata: {{annotations: {{{annotation}}}, labels:"))
+    deployment("").replace("metadata: {labels:", &format!("metadata: {{annotations: {{{annotation}}}, labels:"))
 }
 
 fn pod(name: &str, node: &str) -> String {
@@ -32,17 +40,40 @@ fn pod(name: &str, node: &str) -> String {
     object("v1", "Pod", &format!("{name}, namespace: kube-system"), &body)
 }
 
-/// The `strategy.*` rows of a pool.
-fn own(found: &Imported, pool: &str) -> Vec<String> {
-    let is_it = |table: &&super::super::sheet::Table| {
-        table.header == "[[node_pool]]" && table.rows[0].value == format!("\"{pool}\"")
-    };
-    let rows = &found.tables.iter().find(is_it).expect("the pool exists").rows;
-    rows.iter().filter_map(|row| Some(format!("{} = {}", row.key.strip_prefix("strategy.")?, row.value))).collect()
+fn imported_with(text: &str, options: &Options) -> Imported {
+    import(&Files::of_text("all.yaml", text).expect("it is YAML"), options).expect("it imports")
 }
 
+fn imported(text: &str) -> Imported {
+    imported_with(text, &Options::default())
+}
+
+/// The `key = value` lines of the first table that starts with `start`, without comments.
+fn lines<'i>(found: &'i Imported, start: &str) -> impl Iterator<Item = &'i str> {
+    let (_, rest) = found.scenario.split_once(start).expect("the table exists");
+    let table = rest.lines().skip(1).take_while(|line| !line.starts_with('['));
+    table.map(|line| line.split_once("  #").map_or(line, |(line, _)| line))
+}
+
+/// The keys of a pool's `strategy` table.
+fn own(found: &Imported, pool: &str) -> Vec<String> {
+    let lines = lines(found, &format!("[[node_pool]]\nname = \"{pool}\""));
+    lines.filter_map(|line| line.strip_prefix("strategy.")).map(str::to_owned).collect()
+}
+
+/// A value in `[strategy]`, without quotes. Empty if it is absent.
 fn setting(found: &Imported, key: &str) -> String {
-    value(found, "[strategy]", key).unwrap_or_default().replace('"', "")
+    let value = lines(found, "\n[strategy]").find_map(|line| line.strip_prefix(key)?.strip_prefix(" = "));
+    value.unwrap_or_default().replace('"', "")
+}
+
+fn loses(found: &Imported, field: &str) -> bool {
+    let json = found.json();
+    json["lost"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .any(|lost| lost["field"].as_str().is_some_and(|it| it.contains(field)))
 }
 
 fn load(found: &Imported) -> Scenario {
@@ -91,7 +122,7 @@ fn the_smallest_active_budget_for_drift_applies() {
         assert_eq!(setting(&of(budgets), "budget"), expected, "{budgets}");
     }
     let values = load(&of("{nodes: '0', schedule: 30 9 * * mon-fri, duration: 8h}")).strategy.values;
-    assert_eq!(["schedule", "duration"].map(|key| values.span(key)), [570, 480].map(crate::base::Span::mins));
+    assert_eq!(["schedule", "duration"].map(|key| values.span(key)), [570, 480].map(Span::mins));
     assert!(loses(&of("{nodes: '0', schedule: '*/5 * * * *', duration: 10m}"), "budgets"));
 }
 
@@ -99,7 +130,7 @@ fn the_smallest_active_budget_for_drift_applies() {
 fn each_part_of_a_split_node_pool_gets_the_whole_budget() {
     let nodes = ["a", "b", "c", "d"].map(|name| node(name, &format!("{KARPENTER}, large: {}", name < "c"))).concat();
     let pool = node_pool("disruption: {budgets: [{nodes: 50%}]}");
-    let found = imported(&(nodes + &pool + &deployment("nodeSelector: {large: 'true'}", "")));
+    let found = imported(&(nodes + &pool + &deployment("nodeSelector: {large: 'true'}")));
     assert_eq!((load(&found).spec.pools.len(), setting(&found, "budget").as_str()), (2, "2"));
 }
 
@@ -120,7 +151,8 @@ fn kops_groups_have_their_own_pace_and_surge_only_on_aws() {
 
 #[test]
 fn a_cluster_api_topology_gives_each_group_its_settings() {
-    let groups = "{name: a, deletion: {nodeDrainTimeoutSeconds: 5}, rollout: {strategy: {rollingUpdate: {maxSurge: 0}}}}, {name: b}";
+    let groups = "{name: a, deletion: {nodeDrainTimeoutSeconds: 5}, \
+                  rollout: {strategy: {rollingUpdate: {maxSurge: 0}}}}, {name: b}";
     let spec = format!("spec: {{topology: {{workers: {{machineDeployments: [{groups}]}}}}}}");
     let found = imported(&object("cluster.x-k8s.io/v1beta2", "Cluster", "shop", &spec));
     assert_eq!(own(&found, "a"), ["max_surge = 0", "node_drain_timeout = \"5s\""]);
@@ -130,11 +162,12 @@ fn a_cluster_api_topology_gives_each_group_its_settings() {
 #[test]
 fn eksctl_groups_have_their_own_tool_pace_and_pod_limit() {
     let groups = "nodeGroups: [{name: own, maxPodsPerNode: 11}]\n\
-                  managedNodeGroups: [{name: a, desiredCapacity: 3}, {name: b, spot: true, updateConfig: {maxUnavailable: 2}}]";
+                  managedNodeGroups: [{name: a, desiredCapacity: 3}, \
+                  {name: b, spot: true, updateConfig: {maxUnavailable: 2}}]";
     let found = imported(&object("eksctl.io/v1alpha5", "ClusterConfig", "shop", groups));
     assert_eq!(setting(&found, "name"), "eks-managed");
     assert_eq!([own(&found, "own"), own(&found, "b")].concat(), ["name = \"eksctl\"", "max_unavailable = 2"]);
-    assert_eq!(value(&found, "[[node_pool]]", "max_pods").as_deref(), Some("11"));
+    assert_eq!(load(&found).spec.pools.iter().next().map(|pool| pool.max_pods), Some(11));
     assert!(loses(&found, "spot"));
     assert_eq!(load(&found).run(1).expect("it runs").upgrade.result, UpgradeResult::Completed);
 }
@@ -185,9 +218,9 @@ fn without_node_objects_the_pods_name_the_nodes() {
     assert_eq!((found.apps, setting(&found, "name").as_str()), (2, "kubeadm"));
     let scenario = load(&found);
     assert_eq!((scenario.spec.control_plane.replicas, scenario.spec.control_plane.schedulable), (1, false));
-    let nodes: Vec<_> = scenario.layout.pools[0].nodes.iter().map(|node| (node.name.as_str(), node.zone.0)).collect();
-    assert_eq!(nodes, [("a", 0), ("b", 1)]);
-    let alone = load(&imported(&(pod("kube-apiserver-m", "m") + &deployment("", ""))));
+    let nodes = r#"nodes = [{ name = "a", zone = "zone-1" }, { name = "b", zone = "zone-2" }]"#;
+    assert!(found.scenario.contains(nodes), "{}", found.scenario);
+    let alone = load(&imported(&(pod("kube-apiserver-m", "m") + &deployment(""))));
     assert!(alone.spec.control_plane.schedulable && alone.spec.pools.is_empty());
 }
 

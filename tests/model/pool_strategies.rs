@@ -1,7 +1,7 @@
-//! `[node_pool.strategy]` and the version skew check.
+//! `[node_pool.strategy]`, the version skew check and `safe_to_evict`.
 
-use super::{Refused, Scenario, parse, resolved};
-use crate::sim::outcome::UpgradeResult;
+use rollproof::scenario::{Refused, Scenario, parse, resolved};
+use rollproof::sim::outcome::UpgradeResult;
 
 /// Two pools of three nodes. `own` is added to pool `b`.
 fn text(strategy: &str, own: &str) -> String {
@@ -75,4 +75,20 @@ fn a_kubelet_that_would_break_the_skew_policy_is_refused() {
     let with = |version: &str| format!("nodes = [{{ name = \"old\", version = \"{version}\" }}]");
     assert!(error("name = \"eks-managed\"", &with("1.30.4")).contains("node old runs kubelet 1.30.4"));
     assert!(read("name = \"eks-managed\"", &with("1.31.0")).is_ok());
+}
+
+#[test]
+fn the_cluster_autoscaler_honors_safe_to_evict() {
+    let removes_a_node = |app: &str| {
+        let text = format!(
+            "schema = 1\ncluster.version = {{ from = \"1.33.4\", to = \"1.33.4\" }}\nstrategy.name = \"none\"\n\
+             actor = [{{ name = \"cluster-autoscaler\" }}]\nlimits.tail = \"30m\"\n\
+             [[node_pool]]\nname = \"a\"\ncount = 2\nmax_size = 2\nnodes = [{{ name = \"x\" }}, {{ name = \"y\" }}]\n\
+             [app.web]\nreplicas = 2\npods = [\"x\", \"y\"]\n{app}"
+        );
+        let outcome = parse("idle", &text, &[], None).expect("it is valid").run(1).expect("it runs");
+        outcome.upgrade.remarks.iter().any(|remark| remark.text.contains("removing node"))
+    };
+    assert!(removes_a_node("") && !removes_a_node("safe_to_evict = false"));
+    assert!(!removes_a_node("local_data = true") && removes_a_node("local_data = true\nsafe_to_evict = true"));
 }
