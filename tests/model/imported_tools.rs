@@ -49,7 +49,7 @@ fn imported(text: &str) -> Imported {
 }
 
 /// The `key = value` lines of the first table that starts with `start`, without comments.
-fn lines<'i>(found: &'i Imported, start: &str) -> impl Iterator<Item = &'i str> {
+fn lines<'i>(found: &'i Imported, start: &str) -> impl Iterator<Item = &'i str> + use<'i> {
     let (_, rest) = found.scenario.split_once(start).expect("the table exists");
     let table = rest.lines().skip(1).take_while(|line| !line.starts_with('['));
     table.map(|line| line.split_once("  #").map_or(line, |(line, _)| line))
