@@ -29,7 +29,7 @@ const OF_APP: Known = &[
     ("lifecycle", "pre_stop = \"10s\""),
     ("readinessProbe", "readiness = { period = \"10s\", failure_threshold = 3 }"),
     ("livenessProbe", "liveness = { period = \"10s\", failure_threshold = 3 }"),
-    ("startupProbe", "start_up = \"20s\""),
+    ("startupProbe", "startup = { period = \"10s\", failure_threshold = 30 }"),
     ("resources", "cpu = \"500m\" and memory = \"512Mi\""),
     ("requests", "cpu = \"500m\" and memory = \"512Mi\""),
     ("podDisruptionBudget", "pdb = { max_unavailable = 1 }"),
