@@ -8,7 +8,7 @@ use crate::observe::unheard::Unheard;
 use crate::observe::{laws, tell};
 use crate::sim::Finished;
 use crate::sim::outcome::{LIMIT, Reason};
-use crate::world::messages::fact::Fact;
+use crate::world::messages::fact::{Fact, Loss};
 
 /// Facts of one chain shown: its first, and so many before its end.
 const STEPS: usize = 10;
@@ -48,7 +48,8 @@ pub fn steps(finished: &Finished, reason: &Reason) -> Vec<Step> {
 pub(super) fn beginning(finished: &Finished, reason: &Reason) -> Vec<Step> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let after = |record: &&Record| record.at.secs_f64() + 1e-9 >= reason.at_s;
-    let found = trace.records.iter().position(|record| after(&record) && shows(reason, &record.fact));
+    let cause = finished.outcome.requests.loss_of(reason);
+    let found = trace.records.iter().position(|record| after(&record) && shows(reason, cause, &record.fact));
     match (reason.law.as_str(), found) {
         (laws::ETCD_QUORUM, Some(last)) => quorum(trace, last),
         (_, Some(last)) => chain(trace, last),
@@ -57,11 +58,11 @@ pub(super) fn beginning(finished: &Finished, reason: &Reason) -> Vec<Step> {
     }
 }
 
-/// Whether a fact is what a reason is about.
-fn shows(reason: &Reason, fact: &Fact) -> bool {
+/// Whether a fact is what a reason is about. `cause` is the loss cause of a `no-loss` reason.
+fn shows(reason: &Reason, cause: Option<Loss>, fact: &Fact) -> bool {
     // Each way in which requests were lost is a reason of its own.
     let is_another = matches!(fact, Fact::RequestsLost { loss, .. }
-        if reason.law == laws::NO_LOSS && !reason.message.ends_with(loss.name()));
+        if reason.law == laws::NO_LOSS && cause != Some(*loss));
     reason.law != LIMIT && !is_another && laws::shows(&reason.law, fact)
 }
 

@@ -1,7 +1,7 @@
 //! What to do next: one or two hints that follow from what was found.
 
 use crate::sim::Outcome;
-use crate::sim::outcome::{EtcdFigures, Requests, UpgradeResult, Verdict};
+use crate::sim::outcome::{EtcdFigures, PdbBlock, Requests, UpgradeResult, Verdict};
 use crate::world::messages::fact::Loss;
 
 /// Hints at most: more would be a list to study, not advice.
@@ -77,6 +77,13 @@ fn quorum(etcd: &EtcdFigures) -> String {
 fn stuck(outcome: &Outcome, hints: &mut Vec<String>) {
     match outcome.upgrade.result {
         UpgradeResult::Completed => {}
+        UpgradeResult::Failed | UpgradeResult::Stalled if outcome.upgrade.pdb_block == Some(PdbBlock::Overlapping) => {
+            hints.push(
+                "The Eviction API rejects a pod that more than one PodDisruptionBudget selects. Change the selectors \
+                 so that each pod has only one."
+                    .to_owned(),
+            );
+        }
         UpgradeResult::Failed | UpgradeResult::Stalled if outcome.upgrade.is_blocked_by_pdb() => hints.push(
             "A PodDisruptionBudget is blocking the drain. If one of its pods is Pending or not Ready, fix that \
              first, for example by adding node capacity. Otherwise add a replica or set pdb.max_unavailable = 1."
@@ -206,8 +213,11 @@ mod tests {
     #[test]
     fn refused_requests_lead_to_a_longer_pre_stop_and_name_the_app() {
         let hints = hints(&sample::refuted());
-        assert!(hints[0].starts_with("refused: `web`") && hints[0].contains("(pre_stop) longer"), "{hints:?}");
-        assert!(hints[1].starts_with("reset: `web`"), "{hints:?}");
+        assert!(
+            hints[0].starts_with("refused: requests reached pods of `web`") && hints[0].contains("(pre_stop) longer"),
+            "{hints:?}"
+        );
+        assert!(hints[1].starts_with("reset: pods of `web`"), "{hints:?}");
         assert_eq!(hints.len(), 2);
     }
 

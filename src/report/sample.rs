@@ -66,7 +66,7 @@ pub(super) fn holds() -> Outcome {
             blocker: None,
             steps: book_steps(),
             remarks: Vec::new(),
-            blocked_by_pdb: false,
+            pdb_block: None,
         },
         requests: Requests {
             sent,
@@ -136,7 +136,7 @@ pub(super) fn stalled() -> Outcome {
     let mut outcome = holds();
     outcome.verdict = Verdict::Refuted;
     outcome.upgrade.result = UpgradeResult::Stalled;
-    outcome.upgrade.blocked_by_pdb = true;
+    outcome.upgrade.pdb_block = Some(PdbBlock::Exhausted);
     outcome.upgrade.blocker =
         Some("PodDisruptionBudget db blocks eviction of pod db-0 (1 of 1 healthy, 1 needed)".to_owned());
     let text = "error when evicting pod \"db-0\" (will retry after 5s)".to_owned();

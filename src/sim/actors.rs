@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::outcome::PdbBlock;
 use crate::base::{Id, Time};
 use crate::observe::figures::Figures;
 use crate::scenario::Scenario;
@@ -152,11 +153,15 @@ impl Drivers {
         with_causes(format!("{}{more}", reasons.join("; ")), world)
     }
 
-    /// Whether the upgrade tool was last waiting for a PodDisruptionBudget to allow an eviction.
-    pub(super) fn waits_for_pdb(&self) -> bool {
+    /// How PodDisruptionBudgets block an eviction that the upgrade tool was last waiting for, if they do.
+    pub(super) fn pdb_block(&self) -> Option<PdbBlock> {
         let alive = self.drivers.first().filter(|driver| !driver.dead);
         let mut reasons = alive.into_iter().flat_map(|driver| &driver.blocked).flat_map(NotYet::each);
-        reasons.any(|reason| matches!(reason, NotYet::BudgetSpent { .. }))
+        reasons.find_map(|reason| match reason {
+            NotYet::BudgetSpent { .. } => Some(PdbBlock::Exhausted),
+            NotYet::SeveralBudgets { .. } => Some(PdbBlock::Overlapping),
+            _ => None,
+        })
     }
 
     pub(super) fn alarm(&mut self, actor: ActorId, alarm: u32, world: &mut World) {

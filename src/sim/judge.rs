@@ -11,9 +11,11 @@ use crate::observe::own::Shown;
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::scenario::Scenario;
+use crate::strategy::budgets::never_allows;
 use crate::world::ids::{MasterId, ProbeId};
 use crate::world::messages::fact::{Fact, Loss, Unit};
 use crate::world::spec::{PlaneProbeSpec, Spec};
+use crate::world::store::ApiError;
 
 /// The outcome of a run, but for the steps of its upgrade.
 pub(super) fn outcome(
@@ -184,15 +186,13 @@ fn cause(law: &str, event: u64, trace: &Trace) -> Vec<String> {
 /// One reason for each way in which requests were lost, each with the chain of its first loss.
 fn losses(run: &Simulation, requests: &Requests, trace: Option<&Trace>) -> Vec<Reason> {
     let reason = |kind: Loss| {
-        let count = *requests.by_cause.get(kind.name())?;
+        let message = requests.loss_message(kind)?;
         let first = run.figures.first_lost[kind as usize]?;
         let shows = |record: &Record| matches!(record.fact, Fact::RequestsLost { loss, .. } if loss == kind);
-        let lost = if count == 1 { "request was" } else { "requests were" };
         Some(Reason {
             law: laws::NO_LOSS.to_owned(),
             at_s: first.at.secs_f64(),
-            // `prove::explain` finds the cause by its name at the end of the message.
-            message: format!("{count} {lost} lost ({}); cause: {}", kind.meaning(), kind.name()),
+            message,
             cause: trace.map(|trace| tell::chain(trace, shows)).unwrap_or_default(),
         })
     };
@@ -296,14 +296,26 @@ fn upgrade(scenario: &Scenario, run: &Simulation, ending: &Ending) -> Upgrade {
         Ending::Horizon(_) => run.world.now(),
     };
     let start = scenario.strategy.start();
+    let pdb_block = blocker.as_deref().and_then(|blocker| pdb_block(run, blocker));
     Upgrade {
         result,
         seconds: end.since(Time::ZERO + start).as_secs_f64(),
         blocker,
         steps: Vec::new(),
         remarks: remarks.collect(),
-        blocked_by_pdb: result != UpgradeResult::Completed && run.drivers.waits_for_pdb(),
+        pdb_block,
     }
+}
+
+/// How PodDisruptionBudgets blocked an upgrade that ended with this blocker, if they did.
+fn pdb_block(run: &Simulation, blocker: &str) -> Option<PdbBlock> {
+    // A tool that fails at once never waits, so its error is the only evidence.
+    let overlapping = blocker.contains(ApiError::SeveralBudgets.name());
+    let rejected = never_allows(run.world.spec()).is_some_and(|error| blocker.contains(&error));
+    overlapping
+        .then_some(PdbBlock::Overlapping)
+        .or_else(|| rejected.then_some(PdbBlock::Exhausted))
+        .or_else(|| run.drivers.pdb_block())
 }
 
 /// The steps of the upgrade by their names; `labels` are those of the machines.

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use crate::world::messages::fact::Loss;
+
 /// The result of one simulated upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
@@ -135,13 +137,22 @@ pub struct Upgrade {
     /// Messages that the upgrade tool would have printed, such as retries and non-fatal errors.
     pub remarks: Vec<Remark>,
     #[serde(skip)]
-    pub(crate) blocked_by_pdb: bool,
+    pub(crate) pdb_block: Option<PdbBlock>,
+}
+
+/// How PodDisruptionBudgets kept an upgrade from completing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PdbBlock {
+    /// A PodDisruptionBudget allows no disruption.
+    Exhausted,
+    /// More than one PodDisruptionBudget selects a pod, so the Eviction API always rejects it.
+    Overlapping,
 }
 
 impl Upgrade {
-    /// Whether the upgrade did not complete, and was last waiting for a PodDisruptionBudget to allow an eviction.
+    /// Whether the upgrade did not complete, and a PodDisruptionBudget was blocking it at the end.
     pub fn is_blocked_by_pdb(&self) -> bool {
-        self.blocked_by_pdb
+        self.pdb_block.is_some()
     }
 }
 
@@ -205,6 +216,20 @@ pub struct Requests {
     pub by_client: BTreeMap<String, Share>,
     /// Latency of successful requests, in seconds. Each value is the highest among the client groups.
     pub latency_s: Latency,
+}
+
+impl Requests {
+    /// The [`Reason::message`] for requests lost by this cause, if there were any.
+    pub(crate) fn loss_message(&self, loss: Loss) -> Option<String> {
+        let count = *self.by_cause.get(loss.name())?;
+        let lost = if count == 1 { "request was" } else { "requests were" };
+        Some(format!("{count} {lost} lost ({}); cause: {}", loss.meaning(), loss.name()))
+    }
+
+    /// The loss cause that a `no-loss` violation of the same run reports.
+    pub(crate) fn loss_of(&self, reason: &Reason) -> Option<Loss> {
+        Loss::ALL.into_iter().find(|loss| self.loss_message(*loss).as_ref() == Some(&reason.message))
+    }
 }
 
 /// Request statistics for one workload or client group.

@@ -4,7 +4,7 @@ use super::actor::NotYet;
 use crate::base::{Id, IntOrPercent};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::reported::Reported;
-use crate::world::spec::{BudgetRule, UnhealthyEviction};
+use crate::world::spec::{BudgetRule, Spec, UnhealthyEviction};
 
 /// The first of a node's pods that a budget would not let go now, as `status.disruptionsAllowed` says. Each pod is
 /// asked for alone, as the tools do it: two of one app may not be able to go together. DaemonSets' pods, and those that
@@ -32,9 +32,9 @@ fn keeps(pod: PodId, seen: &Reported<'_>) -> Option<NotYet> {
 }
 
 /// A budget whose own words allow nothing, ever: `maxUnavailable` of zero.
-pub(super) fn never_allows(seen: &Reported<'_>) -> Option<String> {
+pub(crate) fn never_allows(spec: &Spec) -> Option<String> {
     let nothing =
         |rule: BudgetRule| matches!(rule, BudgetRule::MaxUnavailable(IntOrPercent::Int(0) | IntOrPercent::Percent(0)));
-    let budget = seen.spec.budgets.iter().find(|budget| nothing(budget.rule))?;
+    let budget = spec.budgets.iter().find(|budget| nothing(budget.rule))?;
     Some(format!("PodDisruptionBudget {} has maxUnavailable = 0", budget.name))
 }

@@ -9,7 +9,7 @@ pub mod aks;
 pub mod aks_auto_upgrade;
 pub mod baselines;
 pub mod beside;
-mod budgets;
+pub(crate) mod budgets;
 pub mod by_hand;
 pub mod catalog;
 pub mod cluster_api;

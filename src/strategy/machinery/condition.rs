@@ -148,7 +148,7 @@ pub(super) fn unmet(condition: Condition, subject: Subject<'_>, seen: &Reported<
         Condition::GroupReady => group_ready(subject.group, seen),
         Condition::Apps => apps(seen),
         Condition::Validation => invalid(seen, Relevant::All).map(|failure| failure.described(seen)),
-        Condition::BudgetsPermit => never_allows(seen),
+        Condition::BudgetsPermit => never_allows(seen.spec),
     }
 }
 
