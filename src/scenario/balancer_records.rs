@@ -104,12 +104,7 @@ const fn api(own: &Api) -> [Setting; 14] {
              SIGTERM.",
             source,
         ),
-        period(
-            "interval",
-            own.interval,
-            "Interval between the load balancer's health checks of each API server.",
-            source,
-        ),
+        period("interval", own.interval, "Interval between health checks of each API server.", source),
         period("timeout", own.timeout, "Time after which an unanswered health check counts as failed.", source),
         count(
             ("unhealthy_threshold", "failures"),
