@@ -388,7 +388,10 @@ mod page {
     fn the_drawing_states_its_finding_and_is_the_same_twice() {
         let found = found(lines(&["leasekill.jsonl"]), 20, 1);
         let svg = fidelity_plot::svg(&found.families[0]).expect("it draws");
-        assert!(svg.contains("leasekill: all 2 rows fit") && svg.contains("fail-over"), "{svg}");
+        assert!(
+            svg.contains("leasekill: simulation fits the measurements for all 2 metrics") && svg.contains("fail-over"),
+            "{svg}"
+        );
         assert_eq!(svg, fidelity_plot::svg(&found.families[0]).expect("it draws"));
         assert!(fidelity_plot::png(&found.families[0]).expect("it draws").starts_with(b"\x89PNG"));
     }

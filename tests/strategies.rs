@@ -198,10 +198,10 @@ fn an_own_plan_holds_and_its_mistakes_are_found_where_they_stand() {
         (
             "\"cordon\",\n    \"exclude\"",
             "\"cordon\",\n    \"remove-member\"",
-            "workers have no static pods and no etcd",
+            "workers have no control-plane static pods or etcd member",
         ),
-        ("\"terminate\"", "\"replace\"", "after `remove-member`"),
-        ("order = \"zones\"", "on_error = { quorum = \"roll-back\" }", "nothing to go back to"),
+        ("\"terminate\"", "\"replace\"", "preceded by `remove-member`"),
+        ("order = \"zones\"", "on_error = { quorum = \"roll-back\" }", "requires surge nodes"),
         ("\"terminate\"", "\"terminated\"", "terminate"),
         ("[\"node-ready\", \"control-plane\"]", "[\"node-readyy\"]", "node-ready"),
         ("surge = 1\npremark", "surge = 1\nsurgee = 2\npremark", "surgee"),

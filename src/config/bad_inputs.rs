@@ -201,8 +201,8 @@ fn choices_versions_and_percentages_say_how_to_write_them() {
     assert_eq!(line("mode = \"kop\""), [near]);
     let far = "2:8 E0205 `cluster.mode` cannot be \"terraform\" | valid values: `kops`, `kubeadm`";
     assert_eq!(line("mode = \"terraform\""), [far]);
-    let short =
-        "2:11 E0202 `cluster.version`: `1.x` is not a version; write two or three numbers, as \"1.34\" or \"1.14.10\"";
+    let short = "2:11 E0202 `cluster.version`: `1.x` is not a valid version; use two or three numbers, \
+                 such as \"1.34\" or \"1.14.10\"";
     assert_eq!(line("version = \"1.x\""), [short]);
     let float = "2:11 E0201 `cluster.version` must be a version in quotes, such as \"1.14.10\", found the float 1.14";
     assert_eq!(line("version = 1.14"), [float]);

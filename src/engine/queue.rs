@@ -580,7 +580,7 @@ mod tests {
 
     #[test]
     #[cfg(debug_assertions)]
-    #[should_panic(expected = "lies in the past")]
+    #[should_panic(expected = "before the current time")]
     fn pushing_into_the_past_is_caught_in_debug_builds() {
         let mut queue = Queue::new();
         queue.push(Time::from_nanos(10), ());

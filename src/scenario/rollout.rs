@@ -109,7 +109,7 @@ mod tests {
         for (text, says) in [
             (of("tool = \"flager\""), "did you mean `flagger`?"),
             (of("tool = \"flagger\"\ninterval = \"5s\""), "at least 10s"),
-            (of("tool = \"argo-canary\"\nsteps = \"weigh 5\""), "is no step"),
+            (of("tool = \"argo-canary\"\nsteps = \"weigh 5\""), "invalid canary step `weigh 5`"),
             (of("tool = \"flagger\"").replace("web", "wob"), "there is no workload `wob`"),
             (of("tool = \"flagger\"").repeat(2), "two rollouts"),
         ] {

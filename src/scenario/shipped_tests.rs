@@ -154,11 +154,12 @@ fn a_resolved_default_names_its_source() {
     let text = resolved(&scenario);
     for line in [
         "election = \"1s\"  # default: etcd embed/config.go",
-        "version.from = \"3.3.10\"  # default: kubernetes cmd/kubeadm/app/constants/constants.go, by Kubernetes version",
-        "node_monitor_grace = \"by-version\"  # default: kubernetes PR 126287: 40 s, from 1.32 50 s",
+        "version.from = \"3.3.10\"  # default: kubernetes cmd/kubeadm/app/constants/constants.go: kubeadm's \
+         etcd version for this Kubernetes version",
+        "node_monitor_grace = \"by-version\"  # default: kubernetes PR 126287: 40 s before 1.32, 50 s since",
         "replicas = 4",
         "preset = \"elb-classic\"",
-        "liveness = \"none\"  # default: kubernetes: none unless the manifest has one",
+        "liveness = \"none\"  # default: kubernetes: not set unless the manifest defines it",
     ] {
         assert!(text.lines().any(|found| found == line), "{line} in:\n{text}");
     }
@@ -218,12 +219,12 @@ fn every_override_that_the_contract_names_works() {
 fn a_skipped_minor_is_refused_at_the_argument_with_the_rule() {
     let refused = read("book-ch18", &["cluster.version.to=\"1.16.0\""], None).expect_err("it skips 1.15").to_string();
     assert!(
-        refused.starts_with("--set #1:1:20: error[E0202]: the control plane would go from 1.14.10 to 1.16.0"),
+        refused.starts_with("--set #1:1:20: error[E0202]: cannot upgrade the control plane from 1.14.10 to 1.16.0"),
         "{refused}"
     );
     assert!(refused.contains("version skew policy") && refused.contains("help: upgrade to 1.15 first"), "{refused}");
     let refused = read("book-ch18", &["cluster.version.to=\"1.14.2\""], None).expect_err("it goes back").to_string();
-    assert!(refused.contains("would go back from 1.14.10 to 1.14.2"), "{refused}");
+    assert!(refused.contains("cannot downgrade the control plane from 1.14.10 to 1.14.2"), "{refused}");
 }
 
 #[test]
@@ -235,7 +236,7 @@ fn another_strategy_keeps_the_settings_that_it_has() {
     assert_eq!(scenario.strategy.values.count("validate_count"), 2, "the default of kops, not of kops-1.15");
     assert_ne!(scenario.hash, sound("book-ch18", given).hash);
     let refused = read("book-ch18", &[], Some("kosp")).expect_err("no such strategy").to_string();
-    assert!(refused.starts_with("--strategy:1:15: error[E0205]: no strategy is called `kosp`"), "{refused}");
+    assert!(refused.starts_with("--strategy:1:15: error[E0205]: unknown strategy `kosp`"), "{refused}");
     assert!(refused.contains("did you mean `kops`?"), "{refused}");
 }
 

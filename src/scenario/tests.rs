@@ -105,7 +105,7 @@ laws = [\"no-los\"]
 ";
     let said = parse("plan.toml", text, &[], None).expect_err("mistakes").to_string();
     for (line, column, what) in [
-        (3, 36, "the control plane would go from 1.14.10 to 1.16.0"),
+        (3, 36, "cannot upgrade the control plane from 1.14.10 to 1.16.0"),
         (5, 12, "`cluster.control_plane.replicas` must be a whole number from 1 to 9, found the integer 0"),
         (6, 17, "did you mean \"haproxy\"?"),
         (9, 1, "did you mean `count`?"),
@@ -116,7 +116,7 @@ laws = [\"no-los\"]
         (15, 1, "did you mean `grace`?"),
         (17, 8, "`app.web.traffic.new.from`: there is no node pool `client`"),
         (18, 7, "`app.web.traffic.new.rps`"),
-        (20, 8, "no strategy is called `kosp`"),
+        (20, 8, "unknown strategy `kosp`"),
         (22, 1, "unknown key `max_losses` in `objective`"),
         (23, 9, "`objective.laws[0]`: there is no invariant `no-los`"),
     ] {
@@ -404,11 +404,14 @@ fn a_fault_that_hits_nothing_is_refused_with_what_was_meant() {
         ("kind = \"node-power-off\"\ntarget = \"workers-0\"\nat = \"1m\"\n", "from `workers-1` to `workers-3`"),
         ("kind = \"pod-crash\"\ntarget = \"web-2\"\nat = \"1m\"\n", "from `web-0` to `web-1`"),
         ("kind = \"pod-crash\"\ntarget = \"wep-0\"\nat = \"1m\"\n", "did you mean `web-0`?"),
-        ("kind = \"api-server-crash\"\ntarget = \"workers-1\"\nat = \"1m\"\n", "which hits a master"),
+        ("kind = \"api-server-crash\"\ntarget = \"workers-1\"\nat = \"1m\"\n", "takes a control-plane node"),
         ("kind = \"api-server-crash\"\ntarget = \"ectd-leader\"\nat = \"1m\"\n", "did you mean `etcd-leader`?"),
         ("kind = \"pod-crash\"\ntarget = \"web-0\"\nat = \"master-2:transitoin\"\n", "did you mean `transition`?"),
-        ("kind = \"pod-crash\"\ntarget = \"web-0\"\nat = \"mastr-2:gate\"\n", "the plan has no unit `mastr-2`"),
-        ("kind = \"pod-crash\"\ntarget = \"web-0\"\nat = \"soon\"\n", "neither a time nor a phase"),
+        (
+            "kind = \"pod-crash\"\ntarget = \"web-0\"\nat = \"mastr-2:gate\"\n",
+            "the scenario has no node or node group named `mastr-2`",
+        ),
+        ("kind = \"pod-crash\"\ntarget = \"web-0\"\nat = \"soon\"\n", "neither a time nor an upgrade phase"),
         ("kind = \"pod-crash\"\ntarget = \"web-0\"\nat = \"-5s\"\n", "negative"),
         ("kind = \"pod-crash\"\ntarget = \"web-0\"\nat = \"1m\"\nlasting = \"5s\"\n", "unknown key `lasting`"),
         ("kind = \"api-cut\"\nat = \"1m\"\ntarget = \"web-0\"\n", "unknown key `target`"),

@@ -157,11 +157,11 @@ fn bytes_that_are_no_text_are_refused() {
     for (bytes, word) in [
         (b"schema = \xff1\n".to_vec(), "UTF-8"),
         (b"schema\0 = 1".to_vec(), "1:7"),
-        (b"PK\x03\x04\x14\0\0\0\x08\0plan.toml".to_vec(), "no text but a zip"),
-        (b"\x80\x02}q\0(X\x06\0\0\0schema".to_vec(), "the file is no text"),
+        (b"PK\x03\x04\x14\0\0\0\x08\0plan.toml".to_vec(), "is a zip archive, not a text file"),
+        (b"\x80\x02}q\0(X\x06\0\0\0schema".to_vec(), "the file is binary, not text"),
     ] {
         let said = desk.refusal(&desk.file(bytes), &[]);
-        assert!(said.contains(word), "{word} in:\n{said}");
+        assert!(unwrapped(&said).contains(word), "{word} in:\n{said}");
     }
 }
 
@@ -192,7 +192,7 @@ fn size_and_depth_have_limits() {
     assert!(said.contains("MiB") || said.contains("bytes"), "{said}");
     for deep in ["[".repeat(100_000), "{a=".repeat(100_000)] {
         let said = desk.refusal(&desk.file(format!("a = {deep}")), &[]);
-        assert!(said.contains("nested deeper"), "{said}");
+        assert!(unwrapped(&said).contains("nested deeper"), "{said}");
     }
     let many = (0..10_001).map(|index| format!("[app.a{index}]\nreplicas = 0\n")).collect::<String>();
     let said = desk.refusal(&desk.file(small(&many)), &[]);
@@ -213,13 +213,13 @@ fn a_value_that_cannot_be_is_refused_in_the_file() {
         ("gracee = \"1s\"", "did you mean `grace`?"),
         ("cpu = 1\ncpu = 2", "duplicate key `cpu`"),
         ("cpu = \"much\"", "whole number"),
-        ("cpu = 1000000", "no machine it may run on"),
-        ("pdb = { min_available = 1, max_unavailable = 1 }", "exclude each other"),
+        ("cpu = 1000000", "the largest eligible node has"),
+        ("pdb = { min_available = 1, max_unavailable = 1 }", "are mutually exclusive"),
         ("pdb = {}", "min_available"),
         ("pool = \"worker\"", "did you mean `workers`?"),
         ("[objective]\nlaws = [\"no-expsure\"]", "did you mean `no-exposure`?"),
         ("[[fault]]\nkind = \"pod-crsh\"\ntarget = \"web-0\"\nat = \"1m\"", "did you mean `pod-crash`?"),
-        ("[[node_pool]]\nname = \"workers\"", "two pools are called `workers`"),
+        ("[[node_pool]]\nname = \"workers\"", "duplicate node pool name `workers`"),
         ("[limits]\nhorizon = \"0s\"", "at least 1ms"),
     ] {
         let found = desk.refusal(&desk.file(small(lines)), &[]);
@@ -235,14 +235,14 @@ fn an_argument_is_refused_at_its_own_place() {
         ("cluster.control_plane.replicas=0", "from 1 to 9"),
         ("node_pool.workers.count=1000000", "MAX_NODES"),
         ("app.web.replicas=4000000", "MAX_PODS"),
-        ("app.web", "`=` and a value are missing"),
-        ("a..b=1", "a key is expected"),
-        ("=1", "a key is expected"),
+        ("app.web", "expected `=` and a value"),
+        ("a..b=1", "expected a key name"),
+        ("=1", "expected a key name"),
         ("app.wep.replicas=1.5", "replicas"),
         ("app.web.replicas=many", "found the string \"many\""),
         ("node_pool.wokers.count=3", "did you mean `workers`?"),
         ("strategy.name=\"kobs\"", "did you mean `kops`?"),
-        ("cluster.version.to=\"1.14.9\"", "go back"),
+        ("cluster.version.to=\"1.14.9\"", "cannot downgrade"),
         ("cluster.version.to=\"2.0.0\"", "major version"),
     ] {
         let found = desk.refusal(&shipped("book-ch18"), &["--set", argument]);

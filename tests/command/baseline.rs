@@ -24,13 +24,13 @@ const WORSE: [&str; 2] = ["--set", "app.web.pre_stop=\"0s\""];
 fn what_is_worse_than_accepted_fails_and_says_what_it_was() {
     let home = tempfile::tempdir().expect("there is room");
     let (code, text) = prove(home.path(), &[]);
-    assert!(code == Some(2) && text.contains("--update-baseline makes one"), "{text}");
+    assert!(code == Some(2) && text.contains("use --update-baseline to create the baseline"), "{text}");
     assert_eq!(prove(home.path(), &["--update-baseline"]).0, Some(0));
     let (code, text) = prove(home.path(), &[]);
-    assert!(code == Some(0) && text.contains("BASELINE  as the baseline has it"), "{text}");
+    assert!(code == Some(0) && text.contains("BASELINE  the result matches the baseline"), "{text}");
     let (code, text) = prove(home.path(), &WORSE);
-    assert!(code == Some(1) && text.contains("worse: requests lost in the worst run: was 0, now "), "{text}");
-    assert!(text.contains("worse: the plan: held, now refuted"), "{text}");
+    assert!(code == Some(1) && text.contains("regression: requests lost in the worst run: was 0, now "), "{text}");
+    assert!(text.contains("regression: verdict: was HOLDS, now REFUTED"), "{text}");
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn what_was_refuted_and_accepted_passes_until_it_gets_worse() {
     assert_eq!(prove(home.path(), &[&WORSE[..], &["--update-baseline"]].concat()).0, Some(0));
     assert_eq!(prove(home.path(), &WORSE).0, Some(0));
     let (code, text) = prove(home.path(), &[]);
-    assert!(code == Some(0) && text.contains("better somewhere"), "{text}");
+    assert!(code == Some(0) && text.contains("better than the baseline"), "{text}");
     let later = ["--set", "app.web.pre_stop=\"0s\"", "--set", "app.web.traffic.new.rps=500"];
     assert_eq!(prove(home.path(), &later).0, Some(1));
 }
@@ -49,14 +49,14 @@ fn figures_of_another_question_are_not_compared_and_a_broken_file_is_refused() {
     let home = tempfile::tempdir().expect("there is room");
     assert_eq!(prove(home.path(), &["--update-baseline"]).0, Some(0));
     let (code, text) = prove(home.path(), &["--laws", "no-loss"]);
-    assert!(code == Some(2) && text.contains("answers another question"), "{text}");
+    assert!(code == Some(2) && text.contains("was recorded with different `prove` options"), "{text}");
     assert!(text.contains("  laws: was of the objective, now no-loss\n") && !text.contains("seeds:"), "{text}");
     std::fs::write(home.path().join("base.json"), "{").expect("it can be written");
     let (code, text) = prove(home.path(), &[]);
-    assert!(code == Some(2) && text.contains("it is no baseline"), "{text}");
+    assert!(code == Some(2) && text.contains("not a valid baseline file"), "{text}");
     std::fs::write(home.path().join("base.json"), r#"{"schema": 2, "plans": {}}"#).expect("it can be written");
     let (code, text) = prove(home.path(), &[]);
-    assert!(code == Some(2) && text.contains("schema 2 is not known"), "{text}");
+    assert!(code == Some(2) && text.contains("unsupported baseline schema version 2"), "{text}");
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn a_baseline_that_is_not_there_is_told_before_the_proof() {
     let (code, text) = prove(home.path(), &[]);
     assert!(code == Some(2) && !home.path().join("out").exists(), "{text}");
     let (code, text) = held_against("nowhere/base.json", home.path(), &["--update-baseline"]);
-    assert!(code == Some(5) && text.contains("there is no folder `nowhere`"), "{text}");
+    assert!(code == Some(5) && text.contains("directory `nowhere` does not exist"), "{text}");
 }
 
 #[test]

@@ -176,7 +176,7 @@ fn a_dash_reads_the_scenario_from_standard_input_and_the_command_printed_names_w
         assert!(matches!(code, Some(0 | 1 | 3)) && !page.is_empty(), "{arguments:?}: {said}");
     }
     let (code, _, said) = piped(&folder, &["rare", "-"], PLAN.as_bytes());
-    assert!(code == Some(2) && said.contains("no fault of this scenario comes by a rate"), "{said}");
+    assert!(code == Some(2) && said.contains("no fault in this scenario sets `every`"), "{said}");
 }
 
 #[test]
@@ -236,9 +236,9 @@ fn init_writes_over_nothing_and_writes_all_or_nothing() {
     std::fs::write(folder.path().join("upgrade.toml"), "mine").expect("there is room");
     std::fs::create_dir(folder.path().join("plans")).expect("there is room");
     for (arguments, why) in [
-        (&["init"][..], "`upgrade.toml` is there already"),
-        (&["init", "--from", "hops"], "name another file"),
-        (&["init", "plans"], "`plans` is a folder"),
+        (&["init"][..], "`upgrade.toml` already exists"),
+        (&["init", "--from", "hops"], "choose another file name"),
+        (&["init", "plans"], "`plans` already exists and is a directory"),
         (&["init", "new.toml", "--from", "hopps"], "did you mean `hops`?"),
     ] {
         let (code, _, said) = elsewhere(&folder, arguments);
@@ -259,7 +259,7 @@ fn an_unknown_strategy_ends_with_2_and_a_suggestion() {
     let ended = output(&["run", &plan, "--strategy", "kops-1.51"]);
     assert_eq!(ended.status.code(), Some(2));
     let said = text(&ended.stderr);
-    assert!(said.contains("no strategy is called `kops-1.51`") && said.contains("did you mean `kops-1.15`?"), "{said}");
+    assert!(said.contains("unknown strategy `kops-1.51`") && said.contains("did you mean `kops-1.15`?"), "{said}");
     let ended = output(&["show", "kobs"]);
     assert_eq!((ended.status.code(), text(&ended.stderr).contains("did you mean `kops`?")), (Some(2), true));
 }
@@ -359,7 +359,7 @@ fn an_interrupted_run_ends_with_130_and_leaves_nothing_half_written() {
     said.read_to_string(&mut rest).expect("it is UTF-8");
     let ended = child.wait_with_output().expect("it ends");
     assert_eq!(ended.status.code(), Some(130), "{rest}");
-    assert!(rest.contains("interrupted: seed 1 had come to"), "{rest}");
+    assert!(rest.contains("interrupted: the run with seed 1 stopped at simulated time"), "{rest}");
     assert!(ended.stdout.is_empty() && !out.exists());
 }
 

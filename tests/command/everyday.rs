@@ -103,12 +103,15 @@ fn measurements_of_which_none_is_judged_do_not_fit_and_a_misspelt_result_is_name
         rollproof(home.path(), &["fidelity", "--measured", "own.jsonl", "--seeds", "40", "--out", "out"])
     };
     let (code, shown, _) = ask(&measured("failover_secs", 9.0));
-    assert!(code == Some(3) && shown.starts_with("? UNDECIDED: nothing was judged\n"), "{shown}");
-    assert!(shown.contains("the measuring machine was busy"), "{shown}");
+    assert!(
+        code == Some(3) && shown.starts_with("? UNDECIDED: no measurements could be compared with the simulation\n"),
+        "{shown}"
+    );
+    assert!(shown.contains("excluded because the host was busy"), "{shown}");
     let (code, _, said) = ask(&measured("failover_sec", 1.0));
     assert!(code == Some(2) && said.contains("did you mean `failover_secs`?"), "{said}");
     let (code, _, said) = ask(&measured("seconds", 1.0));
-    assert!(code == Some(2) && said.contains("give one of failover_secs"), "{said}");
+    assert!(code == Some(2) && said.contains("include at least one of these keys: failover_secs"), "{said}");
     let misspelt = measured("failover_secs", 1.0).replacen("leasekill", "LeaseKill", 1);
     let (code, _, said) = ask(&misspelt);
     assert!(code == Some(2) && said.contains("own.jsonl:1") && said.contains("did you mean \"leasekill\"?"), "{said}");
@@ -151,7 +154,7 @@ fn files_as_people_write_them_are_read_or_refused_with_the_cause() {
     for (from, to, cause) in [
         ("\"kops-1.15\"", "\u{201c}kops-1.15\u{201d}", "typographic"),
         ("replicas = 1", "replicas = 8\ncpu = 1000", "pods find a node"),
-        ("replicas = 1", "replicas = 8\ncpu = 1000", "lack cpu"),
+        ("replicas = 1", "replicas = 8\ncpu = 1000", "with insufficient cpu"),
     ] {
         let (code, _, said) = ask(from, to);
         assert!(code == Some(2) && said.contains(cause), "{to}: {said}");
@@ -167,8 +170,8 @@ fn a_fault_whose_moment_never_comes_is_told() {
         rollproof(home.path(), &["run", "plan.toml", "--no-out"]).1
     };
     let missed = ask("20h");
-    assert!(missed.contains("  this fault never struck: api-cut, due at 20h\n"), "{missed}");
-    assert!(!ask("2m").contains("never struck"));
+    assert!(missed.contains("  fault never injected: api-cut, scheduled for 20h\n"), "{missed}");
+    assert!(!ask("2m").contains("never injected"));
 }
 
 #[test]
@@ -183,7 +186,7 @@ fn shells_and_man_learn_every_command() {
     let (code, page, _) = rollproof(home.path(), &["man", "run"]);
     assert!(code == Some(0) && page.contains("rollproof\\-run") && page.contains("\\-\\-seed"), "{page}");
     let (code, _, said) = rollproof(home.path(), &["man", "walk"]);
-    assert!(code == Some(2) && said.contains("commands are init, run, prove"), "{said}");
+    assert!(code == Some(2) && said.contains("valid commands: init, run, prove"), "{said}");
 }
 
 #[test]
@@ -223,7 +226,7 @@ fn a_proof_ends_with_its_time_and_what_is_accepted_of_it_is_marked_as_unfinished
     let endless = "prove book-ch18 --seeds 1000000000 --bound 0.00000001 --time-budget 300ms";
     let words = format!("{endless} --baseline base.json --update-baseline");
     let (_, shown, said) = rollproof(home.path(), &words.split(' ').collect::<Vec<_>>());
-    assert!(shown.contains("UNDECIDED") && shown.contains("the time was over"), "{shown}{said}");
+    assert!(shown.contains("UNDECIDED") && shown.contains("the time budget ran out"), "{shown}{said}");
     let accepted = fs::read_to_string(home.path().join("base.json")).expect("it was written");
     assert!(accepted.contains("\"unfinished\": true"), "{accepted}");
 }
@@ -253,9 +256,15 @@ fn a_plan_without_clients_says_that_nobody_asks() {
     let (apps, _) = PLAN.split_once("[[node_pool]]\nname = \"clients\"").expect("it is there");
     let home = home("plan.toml", &format!("{apps}[strategy]\nname = \"kops-1.15\"\n"));
     let (code, shown, _) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
-    assert!(code == Some(0) && shown.contains("→ Nobody sent a request, so none could be lost."), "{shown}");
+    assert!(
+        code == Some(0) && shown.contains("→ The scenario sends no requests, so this run cannot detect request loss."),
+        "{shown}"
+    );
     let asked = ["prove", "plan.toml", "--faults", "0", "--bound", "0.1", "--out", "out"];
     let (code, shown, _) = rollproof(home.path(), &asked);
-    assert!(code == Some(0) && shown.contains("→ Nobody sends requests here, so none can be lost"), "{shown}");
-    assert!(shown.contains("→ [app.web.traffic.users] with `from` and `rps`"), "{shown}");
+    assert!(
+        code == Some(0) && shown.contains("→ The scenario sends no requests, so request loss was not tested"),
+        "{shown}"
+    );
+    assert!(shown.contains("→ add an [app.web.traffic.users] table with the keys `from` and `rps`"), "{shown}");
 }

@@ -197,7 +197,10 @@ fn the_command_writes_what_is_asked_for_and_refuses_what_there_is_not() {
     assert!(formats::CATALOG.iter().all(|format| folder.join(format.file).is_file()));
     let refused = run(&["prove", "scenarios/book-ch18.toml", "--write", "trace"]);
     let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(refused.status.code() == Some(2) && said.contains("formats are markdown, junit, sarif"), "{said}");
+    assert!(
+        refused.status.code() == Some(2) && said.contains("valid formats for this command: markdown, junit, sarif"),
+        "{said}"
+    );
     let proved = ["prove", "scenarios/book-ch18.toml", "--faults", "0", "--seeds", "20", "--bound", "0.3"];
     let ran = run(&[&proved[..], &["--write", "markdown,junit,sarif"]].concat());
     assert_eq!(ran.status.code(), Some(0), "{}", String::from_utf8_lossy(&ran.stderr));

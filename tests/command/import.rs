@@ -68,7 +68,7 @@ fn manifests_run_from_a_file_a_folder_and_a_pipe_and_a_dropped_hook_refutes() {
     for (what, stdin) in [("good/web.yaml", ""), ("good", ""), ("-", WEB)] {
         let (code, out, err) = prove(what, stdin);
         assert_eq!(code, 0, "{what}: {out}{err}");
-        assert!(err.contains("imported: 3 objects as 1 app on 3 machines"), "{err}");
+        assert!(err.contains("imported: 3 objects as 1 workload on 3 nodes"), "{err}");
     }
     let (code, out, _) = prove("bad", "");
     assert!(code == 1 && out.contains("REFUTED"), "{out}");
@@ -119,12 +119,12 @@ fn files_that_cannot_be_used_end_in_2_with_their_place_and_a_way_out() {
     for (words, wanted) in [
         (&["import", "chart"][..], "helm template chart"),
         (&["run", "bad.yaml"], "bad.yaml:3:"),
-        (&["run", "values.yaml"], "no object of Kubernetes"),
+        (&["run", "values.yaml"], "no Kubernetes objects"),
         (&["import", "none.yaml"], "none.yaml: error"),
-        (&["import", "empty"], "no YAML or JSON is in the folder"),
-        (&["run", "deep"], "more than 32 folders inside one another"),
-        (&["run", "large.yaml", "nodes.yaml"], "no machine it may run on has more than 2000"),
-        (&["import", "values.yaml", "--to", "next"], "is no version"),
+        (&["import", "empty"], "the directory contains no YAML or JSON files"),
+        (&["run", "deep"], "nested more than 32 levels deep"),
+        (&["run", "large.yaml", "nodes.yaml"], "the largest eligible node has 2000"),
+        (&["import", "values.yaml", "--to", "next"], "is not a valid Kubernetes version"),
     ] {
         let (code, _, said) = told(&rollproof(files.path(), words, ""));
         assert!(code == 2 && said.contains(wanted), "{words:?}: {code} {said}");
@@ -139,7 +139,10 @@ fn links_to_folders_are_told_and_not_followed_and_no_device_is_read() {
     std::os::unix::fs::symlink(files.path(), files.path().join("apps/back")).expect("links work");
     std::os::unix::fs::symlink("/dev/zero", files.path().join("apps/endless.yaml")).expect("links work");
     let (code, _, said) = told(&rollproof(files.path(), &["import", "apps"], ""));
-    assert!(code == 0 && said.contains("apps/back: warning") && said.contains("name that folder, too"), "{said}");
+    assert!(
+        code == 0 && said.contains("apps/back: warning") && said.contains("pass it as a separate argument"),
+        "{said}"
+    );
     let (code, _, said) = told(&rollproof(files.path(), &["import", "apps/endless.yaml"], ""));
-    assert!(code == 2 && said.contains("a device, and no file"), "{said}");
+    assert!(code == 2 && said.contains("a device, not a regular file"), "{said}");
 }

@@ -136,7 +136,7 @@ fn no_cheap_wrong_answer_passes() {
     let (_, after) = of::etcd_backup::LAB.start.split_once("# A script").expect("it has a fault");
     let around = format!("{before}{}{workers}# {after}", one("masters", swapped));
     let found = checked(&of::etcd_backup::LAB, &around, "");
-    assert!(matches!(&found, Checked::Fails(why, _) if why.contains("the moment of its fault")), "{found:?}");
+    assert!(matches!(&found, Checked::Fails(why, _) if why.contains("never reaches the injection point")), "{found:?}");
 }
 
 /// What would make any lab easy, and what no lab lets a student change: on top of the right answer, so that nothing else
@@ -225,19 +225,22 @@ fn answers_are_what_the_program_says() {
         path.to_string_lossy().into_owned()
     };
     let flow = run(&["run", &file(&lab::exercises::version_flow::LAB)]);
-    assert!(flow.contains("fewest members up 2"), "{flow}");
+    assert!(flow.contains("minimum members up: 2"), "{flow}");
     let units: Vec<&str> = flow.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
     let place = |unit: &str| units.iter().position(|one| *one == unit).expect("a row");
     assert!(place("master-1") < place("master-2") && place("master-3") < place("workers-1"), "{flow}");
     let found = run(&["prove", &file(&lab::exercises::counterexample::LAB), "--faults", "0"]);
-    assert!(found.contains("no-exposure") && found.contains("refused") && found.contains("is drained"), "{found}");
+    assert!(
+        found.contains("no-exposure") && found.contains("refused") && found.contains("drain of workers-"),
+        "{found}"
+    );
     let strategies = "kops,gke-surge,in-place-no-drain";
     let plan = file(&lab::exercises::compare::LAB);
     let compared = run(&["compare", &plan, "--strategies", strategies, "--seeds", "20"]);
     let refuted = |name: &str| compared.lines().any(|line| line.contains(name) && line.contains("20/20    20/20"));
     assert!(refuted("in-place-no-drain") && !refuted("kops"), "{compared}");
     let (_, why) = compared.split_once("  gke-surge\n").expect("its own lines");
-    assert!(why.starts_with("    its time goes into surge-wait "), "{compared}");
+    assert!(why.starts_with("    longest upgrade phases: surge-wait "), "{compared}");
 }
 
 /// Runs a command in a folder: its exit code and what it prints.
@@ -278,7 +281,7 @@ fn questions_are_answered_in_a_file_of_their_own() {
     let lab = &lab::exercises::version_flow::LAB;
     assert_eq!(told(home.path(), &["lab", "start", "5", "flow"]).0, Some(0));
     let (code, text) = told(home.path(), &["lab", "check", "flow"]);
-    assert!(code == Some(1) && text.contains("Which master is replaced first?"), "{text}");
+    assert!(code == Some(1) && text.contains("Which control-plane node is replaced first?"), "{text}");
     std::fs::write(home.path().join("flow/answers.toml"), lab.answered()).expect("it can be written");
     assert_eq!(told(home.path(), &["lab", "check", "flow"]).0, Some(0));
 }
@@ -295,7 +298,7 @@ fn bad_folders_and_files_are_refused_with_a_way_out() {
     assert_eq!(told(home.path(), &["lab", "check", "one"]).0, Some(2));
     std::fs::write(home.path().join("one/plan.toml"), lab::CATALOG[0].start.replace("lab-why-ha", "mine")).expect("so");
     let (code, text) = told(home.path(), &["lab", "check", "one"]);
-    assert!(code == Some(2) && text.contains("is no plan of a lab"), "{text}");
+    assert!(code == Some(2) && text.contains("does not match any lab"), "{text}");
 }
 
 #[test]
@@ -312,7 +315,7 @@ fn teachers_get_what_solves_a_lab_and_why() {
     let home = tempfile::tempdir().expect("there is room");
     let (code, text) = told(home.path(), &["lab", "answers"]);
     assert_eq!(code, Some(0), "{text}");
-    assert_eq!(text.matches("passes, tried now").count(), lab::CATALOG.len(), "{text}");
+    assert_eq!(text.matches("this solution was just checked and passes").count(), lab::CATALOG.len(), "{text}");
     let (_, text) = told(home.path(), &["lab", "answers", "10"]);
     assert!(text.contains("[app.web]\n    + pre_stop = \"10s\"") && text.contains("The hook keeps"), "{text}");
     let (code, text) = told(home.path(), &["lab", "answers", "19"]);

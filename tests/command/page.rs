@@ -92,7 +92,7 @@ fn a_crowd_of_pods_is_told_by_counts_and_few_of_its_events() {
 fn a_managed_control_planes_page_says_nothing_of_etcds_members() {
     let hidden = page("book-ch18", &["strategy.name=\"gke-surge\""], 1);
     let shown = page("book-ch18", &[], 1);
-    for word in ["etcd on master-", "etcd voters are up", ",\"logs\",["] {
+    for word in ["etcd on master-", "etcd voting members are up", ",\"logs\",["] {
         assert_eq!((hidden.contains(word), shown.contains(word)), (false, true), "{word}");
     }
 }

@@ -77,7 +77,7 @@ fn parts_give_the_bytes_of_one(words: &str) {
         done(home, &format!("{words} --shard {number}/3 --out parts"));
     }
     let said = refused(home, "merge parts --out joined");
-    assert!(said.contains("of 3 parts these are missing: 2"), "{said}");
+    assert!(said.contains("missing shards (of 3 in total): 2"), "{said}");
     let (_, command) = said.split_once("`rollproof ").expect("it says how to make it");
     done(home, &command.replace("\\\n", "").replace('`', ""));
     // Of other processes only the parts are needed.
@@ -118,9 +118,9 @@ fn a_part_that_was_killed_is_missing_and_goes_on_where_it_was() {
     std::fs::remove_file(folder.join("part.json")).expect("it is there");
     let state = folder.join("state.jsonl");
     std::fs::write(&state, &whole[Path::new("state.jsonl")][..5000]).expect("it can be cut");
-    assert!(refused(home, "merge parts").contains("no whole part is there"));
+    assert!(refused(home, "merge parts").contains("no completed shard found"));
     let said = done(home, &words);
-    assert!(said.contains("goes on where an earlier comparison was"), "{said}");
+    assert!(said.contains("resuming an earlier comparison"), "{said}");
     assert_eq!(files(&folder), whole);
 }
 
@@ -133,9 +133,9 @@ fn parts_that_do_not_belong_together_are_refused_with_their_places_and_what_diff
     done(home, &format!("{COMPARE} --shard 2/3 --out thirds"));
     done(home, &format!("{PROVE} --shard 2/2 --out proof"));
     let differ = [
-        ("confidence", "differ in confidence"),
-        ("thirds", "of 2 parts, one of 3"),
-        ("proof", "one is a proof, one a"),
+        ("confidence", "these inputs differ: confidence"),
+        ("thirds", "the total shard counts differ (2 and 3)"),
+        ("proof", "one shard is from `prove` and the other from `compare`"),
     ];
     for (other, why) in differ {
         let said = refused(home, &format!("merge one {other} --out joined"));
@@ -160,7 +160,7 @@ fn parts_of_another_model_are_refused_though_they_agree_with_one_another() {
             std::fs::write(&state, format!("{before}\"model\":\"0{model}")).expect("it can be written");
         }
         let said = refused(home, &format!("merge {of} --out joined"));
-        assert!(said.contains("made by another rollproof: they differ in model"), "{said}");
+        assert!(said.contains("created by a different version of rollproof: these inputs differ: model"), "{said}");
     }
     assert!(!home.join("joined").exists(), "nothing is written");
 }
@@ -176,5 +176,5 @@ fn a_part_whose_files_are_damaged_is_named() {
     assert!(refused(home, "merge parts --out joined").contains("part.json"));
     std::fs::remove_file(folder.join("state.jsonl")).expect("it is there");
     assert!(refused(home, "merge parts --out joined").contains("state.jsonl"));
-    assert!(refused(home, "merge nowhere --out joined").contains("no whole part is there"));
+    assert!(refused(home, "merge nowhere --out joined").contains("no completed shard found"));
 }

@@ -201,18 +201,21 @@ fn a_certificate_holds_until_somebody_changes_it() {
     };
     refused(&|it| it.batches[0].1.digest = "0".repeat(32), "differs");
     refused(&|it| it.batches[0].1.runs += 1, "differs");
-    refused(&|it| it.batches.push(("singles/99".to_owned(), Tally::default())), "makes no batch singles/99");
-    refused(&|it| it.batches.swap(0, 1), "makes no batch");
+    refused(
+        &|it| it.batches.push(("singles/99".to_owned(), Tally::default())),
+        "batch singles/99, which the repeated proof does not produce",
+    );
+    refused(&|it| it.batches.swap(0, 1), "which the repeated proof does not produce");
     refused(&|it| drop(it.batches.pop()), "differs");
-    refused(&|it| it.verdict = "refuted".to_owned(), "it says refuted");
-    refused(&|it| it.hash = "0".repeat(64), "of hash 0000");
-    refused(&|it| it.scenario = it.scenario.replace("zones = 3", "zones = 2"), "the one it holds");
+    refused(&|it| it.verdict = "refuted".to_owned(), "the certificate's verdict is `refuted`");
+    refused(&|it| it.hash = "0".repeat(64), "records scenario hash 0000");
+    refused(&|it| it.scenario = it.scenario.replace("zones = 3", "zones = 2"), "its embedded scenario has hash");
     refused(&|it| it.model_version.push('x'), "model version");
-    refused(&|it| it.asked.faults = 5, "more than 4");
-    refused(&|it| it.asked.bound = 0.0, "a bound of 0");
-    refused(&|it| it.asked.confidence = f64::NAN, "a confidence of NaN");
-    refused(&|it| it.asked.seeds = 0, "0 seeds");
-    refused(&|it| it.batches[0].1.refuted = u64::MAX, "more answers");
+    refused(&|it| it.asked.faults = 5, "--faults must be at most 4");
+    refused(&|it| it.asked.bound = 0.0, "--bound must be greater than 0 and less than 1, but is 0");
+    refused(&|it| it.asked.confidence = f64::NAN, "--confidence must be greater than 0 and less than 1, but is NaN");
+    refused(&|it| it.asked.seeds = 0, "--seeds must be between 1 and");
+    refused(&|it| it.batches[0].1.refuted = u64::MAX, "more results than its");
 }
 
 #[test]
@@ -230,7 +233,7 @@ fn a_proof_that_the_clock_cut_short_says_so_and_its_certificate_holds() {
             break;
         }
         assert_eq!(proof.verdict, Verdict::Undecided);
-        assert!(proof.undecided.iter().all(|why| why.contains("the time was over")), "{:?}", proof.undecided);
+        assert!(proof.undecided.iter().all(|why| why.contains("the time budget ran out")), "{:?}", proof.undecided);
     }
     assert!(whole, "with time enough it holds");
 }
@@ -275,7 +278,7 @@ fn a_refutation_by_a_fault_without_a_target_replays() {
 fn a_proof_that_could_place_no_fault_is_none() {
     let without_target = proved(&masters(3, ""), &asked(1, &["pod-crash"], &["etcd-quorum"]));
     assert_eq!(without_target.verdict, Verdict::Undecided, "{}", without_target.finding);
-    assert!(without_target.undecided[0].contains("no fault was placed"), "{:?}", without_target.undecided);
+    assert!(without_target.undecided[0].contains("no fault was injected"), "{:?}", without_target.undecided);
     assert_eq!(without_target.scope.without_target, ["pod-crash"]);
 }
 
@@ -321,8 +324,9 @@ fn a_plan_wins_only_where_luck_alone_would_hardly_rank_it_first() {
     assert_eq!((enough.rows[0].name.as_str(), enough.ties.len()), ("three", 0));
     assert_eq!((few.rows[0].name.as_str(), few.ties.len()), ("three", 1));
     assert_eq!(few.ties[0].ranked_by.expect("one is refuted").figure, Figure::Refuted);
-    assert!(compare_text::render(&enough, false).contains(": three is the best of 2\n"));
-    assert!(compare_text::render(&few, false).contains(": no winner of 2: three and one cannot be told apart\n"));
+    assert!(compare_text::render(&enough, false).contains(": three is the best of 2 upgrade plans\n"));
+    let page = compare_text::render(&few, false).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(page.contains(": no clear winner among 2 upgrade plans: three and one are statistically tied "), "{page}");
 }
 
 #[test]
@@ -339,7 +343,10 @@ fn names_of_compared_plans_stay_distinct_and_whole_in_any_window() {
     let (narrow, wide) = (compare_text::render(&found, false), compare_text::within(&found, 160, false));
     let rows =
         |page: &str, name: &str| -> usize { page.lines().filter(|line| line.contains(&format!("{name} "))).count() };
-    assert!(narrow.contains("all names begin with strategy.\n") && !narrow.contains('…'), "{narrow}");
+    assert!(
+        narrow.contains("common prefix omitted from the names below: strategy.\n") && !narrow.contains('…'),
+        "{narrow}"
+    );
     assert!(narrow.lines().all(|line| line.chars().count() <= 80), "{narrow}");
     assert!(rows(&narrow, " *max_unavailable=1") >= 2 && rows(&narrow, " *max_unavailable=3") >= 2, "{narrow}");
     let small = compare_text::within(&found, 60, false);
@@ -363,7 +370,7 @@ fn too_few_seeds_leave_the_question_open_and_say_so() {
     let proof = proved(&masters(3, ""), &ask);
     assert_eq!(proof.verdict, Verdict::Undecided);
     assert!(proof.undecided[0].contains("5 runs with no fault"), "{:?}", proof.undecided);
-    assert!(proof.undecided[0].contains("more --seeds"), "{:?}", proof.undecided);
+    assert!(proof.undecided[0].contains("raise --seeds"), "{:?}", proof.undecided);
 }
 
 #[test]
@@ -499,7 +506,7 @@ fn fail_fast_tries_the_worst_kinds_first_and_leaves_out_none() {
 fn a_counterexample_is_shown_as_it_is_when_the_time_ends_while_it_is_made_smaller() {
     let (plan, ask) = (masters(3, "[[node_pool]]\nname = \"w\"\ncount = 1\n"), asked(1, &["core"], &["etcd-quorum"]));
     let stop = AtomicBool::new(false);
-    let progress = |what: &str, _, _| _ = stop.fetch_or(what.contains("smaller"), Ordering::Relaxed);
+    let progress = |what: &str, _, _| _ = stop.fetch_or(what.contains("minimizing"), Ordering::Relaxed);
     let over = || stop.load(Ordering::Relaxed);
     let late = prove(
         &plan,
@@ -517,7 +524,7 @@ fn many_apps_leave_a_counterexample_in_few_tries() {
     let plan = masters(3, &format!("[[node_pool]]\nname = \"w\"\ncount = 1\nupgrade = false\n{apps}"));
     let found =
         proved(&plan, &asked(1, &["etcd-member-stop"], &["etcd-quorum"])).counterexample.expect("it is refuted");
-    assert!(found.shrunk[0] == "without 60 of its 60 apps" && found.tries < 60, "{:?} {}", found.shrunk, found.tries);
+    assert!(found.shrunk[0] == "removed 60 of 60 workloads" && found.tries < 60, "{:?} {}", found.shrunk, found.tries);
 }
 
 /// Of more than 400,000 placements a fault is over when no app is the weaker for it.
@@ -551,6 +558,6 @@ fn a_proof_that_holds_names_a_fault_of_the_scenario_that_never_struck() {
         assert_eq!(proof.verdict, Verdict::Holds);
         proof.next.concat()
     };
-    assert!(next("master-2:surge-wait").contains("never struck: scheduler-crash at master-1"));
+    assert!(next("master-2:surge-wait").contains("never injected: scheduler-crash at master-1"));
     assert_eq!(next("10s"), "");
 }

@@ -72,7 +72,7 @@ fn weighed_numbers_of_faults_stand_on_the_page_and_in_a_certificate_that_holds()
     let folder = tempfile::tempdir().expect("there is room");
     let asked = "prove masters.toml --kinds etcd-member-stop --bound 0.05 --seeds 200 --faults-per-hour 0.5";
     let page = text(&output(folder.path(), asked).stdout);
-    assert!(page.contains("\nWEIGHED  ") && page.lines().all(|line| line.chars().count() <= 80), "{page}");
+    assert!(page.contains("\nFAILURE PROBABILITY  ") && page.lines().all(|line| line.chars().count() <= 80), "{page}");
     let (_, words) = page.split_once("reproduce: ").expect("one fault refutes it");
     let words = words.replace("\\\n", "");
     let home = words.split(' ').nth(2).and_then(|file| Path::new(file).parent()).expect("a folder").to_owned();
@@ -223,7 +223,7 @@ fn parts_of_a_proof_are_joined_into_the_bytes_of_one() {
     let lacks = ends("merge parts --out joined");
     assert_eq!(lacks.status.code(), Some(2));
     let said = text(&lacks.stderr);
-    assert!(said.contains("missing: 2") && said.contains("--shard 2/3"), "{said}");
+    assert!(said.contains("missing shards (of 3 in total): 2") && said.contains("--shard 2/3"), "{said}");
     assert_eq!(ends(&format!("{ask} --shard 2/3 --out parts")).status.code(), Some(0));
     let joined = ends("merge parts --out output");
     let kept = folder.path().join("output");

@@ -89,7 +89,7 @@ fn a_rate_and_a_moment_exclude_each_other_and_say_so() {
     let text =
         scenario::resolved(&crashing(3, "20h", "10m")).replace("every = \"20h\"", "every = \"20h\"\nat = \"5m\"");
     let refused = scenario::parse("both", &text, &[], None).expect_err("both");
-    assert!(refused.to_string().contains("a fault that comes by a rate has no moment"), "{refused}");
+    assert!(refused.to_string().contains("a recurring fault (`every`) cannot also set `at`"), "{refused}");
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn the_command_answers_by_its_exit_code_against_a_bound() {
     assert_eq!(with(&["--of", "ready:web"]).0, Some(2));
     let (code, said) = exit(&["scenarios/book-ch18.toml"]);
     assert_eq!(code, Some(2));
-    assert!(said.contains("no fault of this scenario comes by a rate"), "{said}");
+    assert!(said.contains("no fault in this scenario sets `every`"), "{said}");
 }
 
 /// What a rate does is drawn by its place among those that are alike: else two would strike as one.
@@ -136,5 +136,5 @@ fn an_etcd_that_nobody_sees_has_no_probability() {
     let text = scenario::resolved(&crashing(3, "20h", "10m")).to_owned();
     let plan = scenario::parse("hidden", &text, &[], Some("gke-surge")).unwrap_or_else(|refused| panic!("{refused}"));
     let refused = Distance::named("etcd-quorum", &plan).expect_err("hidden");
-    assert!(refused.to_string().contains("hides its etcd"), "{refused}");
+    assert!(refused.to_string().contains("etcd is not observable"), "{refused}");
 }

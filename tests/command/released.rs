@@ -19,12 +19,13 @@ fn a_certificate_of_an_older_model_is_asked_anew() {
     let home = tempfile::tempdir().expect("there is room");
     let file = released("certificate.json");
     let (code, said) = ran(home.path(), &["verify", &file.to_string_lossy()]);
-    assert!(code == Some(0) && said.contains("made with version 1 of the model"), "{said}");
+    assert!(code == Some(0) && said.contains("created with model version 1,"), "{said}");
     // Another answer than that of today's model is told as such.
     let other = std::fs::read_to_string(&file).expect("it is there").replace("\"holds\"", "\"refuted\"");
     std::fs::write(home.path().join("other.json"), other).expect("there is room");
     let (code, said) = ran(home.path(), &["verify", "other.json"]);
-    assert!(code == Some(1) && said.contains("it says refuted, and version "), "{said}");
+    let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(code == Some(1) && said.contains("the certificate's verdict is `refuted`, but model version "), "{said}");
 }
 
 #[test]
@@ -39,7 +40,7 @@ fn certificates_of_each_later_release_are_asked_anew_and_hold() {
         let (code, said) = ran(home.path(), &["verify", &released(file).to_string_lossy()]);
         let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(code == Some(0) && said.contains(verdict), "{said}");
-        assert!(said.contains(&format!("made with version {model} of the model, which version ")), "{said}");
+        assert!(said.contains(&format!("model version {model}, so the proof was repeated with version ")), "{said}");
     }
 }
 
@@ -52,7 +53,7 @@ fn a_baseline_of_an_older_model_is_compared_and_says_so() {
     let asked = ["prove", &plan, "--faults", "0", "--seeds", "30", "--bound", "0.2", "--no-static"];
     let asked = [&asked[..], &["--baseline", "baseline.json"]].concat();
     let (code, said) = ran(home.path(), &asked);
-    assert!(code == Some(0) && said.contains("accepted from version 1 of the model"), "{said}");
+    assert!(code == Some(0) && said.contains("recorded with model version 1 "), "{said}");
     assert_eq!(ran(home.path(), &[&asked[..], &["--update-baseline"]].concat()).0, Some(0));
     let (_, said) = ran(home.path(), &asked);
     assert!(!said.contains("version 1"), "{said}");

@@ -79,7 +79,7 @@ fn an_app_without_users_that_does_not_come_back_refutes() {
     let outcome = run(&cluster("eks-managed", bare), 1);
     assert_eq!(outcome.verdict, Verdict::Refuted);
     let reason = outcome.reasons.iter().find(|reason| reason.law == "availability").expect("it breaks");
-    assert!(reason.message.contains("worker has 0 of 1 pods"), "{}", reason.message);
+    assert!(reason.message.contains("worker has only 0 of 1 pods"), "{}", reason.message);
     assert_eq!(
         run(&cluster("eks-managed", "[app.worker]\n"), 1).verdict,
         Verdict::Holds,
@@ -188,7 +188,7 @@ fn two_pods_with_one_volume_on_two_nodes_are_never_healthy() {
     let plan = changed(&scenario::document(&plan), &["node_pool.workers.zones=1"]);
     let ran = rollproof::sim::run(&plan, 1, rollproof::sim::Watch::default());
     let error = ran.map(|_| "it runs").expect_err("the second pod waits for ever").to_string();
-    assert!(error.contains("their one volume is attached to the node of another"), "{error}");
+    assert!(error.contains("one ReadWriteOnce volume, which is attached to another node"), "{error}");
 }
 
 #[test]
@@ -248,9 +248,9 @@ fn a_proof_ends_with_the_batch_that_refutes() {
 fn a_strategys_cloud_decides_what_the_scenario_leaves_open_and_the_report_says_so() {
     let balanced = "[app.shop]\nservice = \"LoadBalancer\"\n";
     let of = |strategy: &str| run(&cluster(strategy, balanced), 1).presets.join(", ");
-    assert!(of("gke-surge").contains("load balancers of Services `google`"), "{}", of("gke-surge"));
-    assert!(of("aks-rolling").contains("load balancers of Services `azure`"), "{}", of("aks-rolling"));
-    assert!(of("gke-surge").contains("machines `gce`"), "{}", of("gke-surge"));
+    assert!(of("gke-surge").contains("load balancers for Services `google`"), "{}", of("gke-surge"));
+    assert!(of("aks-rolling").contains("load balancers for Services `azure`"), "{}", of("aks-rolling"));
+    assert!(of("gke-surge").contains("instances `gce`"), "{}", of("gke-surge"));
     assert_eq!(of("kops"), "");
     let own = run(&cluster("gke-surge", "[app.shop]\nservice = \"LoadBalancer\"\nload_balancer = \"nlb\"\n"), 1);
     assert!(!own.presets.join(", ").contains("Services"), "the user's own wins: {:?}", own.presets);

@@ -72,7 +72,7 @@ fn a_law_of_ones_own_refutes_at_its_moment_with_its_chain_whether_or_not_history
     };
     let ((refuted, at, untold), (_, same, told)) = (broken(&plain), broken(&traced));
     assert_eq!((refuted, at, plain.digest), (Verdict::Refuted, same, traced.digest));
-    assert!(untold.is_empty() && told.iter().any(|line| line.contains("is drained")), "{told:#?}");
+    assert!(untold.is_empty() && told.iter().any(|line| line.contains("drain of")), "{told:#?}");
 }
 
 /// A plan that holds.
@@ -151,7 +151,7 @@ fn a_strategy_of_ones_own_runs_and_is_known_to_whatever_reads_the_plan_again() {
     assert!((outcome.upgrade.seconds - 300.0).abs() < 1e-9, "without a `start` time counts from 0");
     let text = document(&plan);
     let refused = Scenario::from_toml(&text).expect_err("nobody else knows it");
-    assert!(refused.to_string().contains("no strategy is called `hands-off`"), "{refused}");
+    assert!(refused.to_string().contains("unknown strategy `hands-off`"), "{refused}");
     let again = Scenario::from_toml_with(&text, &plan.own).expect("with it the file reads");
     assert_eq!(again.run(1).expect("it runs"), outcome);
 }
@@ -171,7 +171,7 @@ fn a_kind_of_fault_of_ones_own_is_enumerated_shrunk_and_stands_in_the_certificat
     let written = certificate(&plan, &asked, &proof);
     assert_eq!(written.asked.own, ["web keeps both pods", "hands-off", "pulled-cable"]);
     let unknown = written.question().expect_err("the command does not know them").to_string();
-    assert!(unknown.contains("`web keeps both pods` is known only to the program that made it"), "{unknown}");
+    assert!(unknown.contains("uses the custom extension `web keeps both pods`"), "{unknown}");
     let (again, _) = written.question_with(&plan.own).expect("the program does");
     assert_eq!(again.hash, plan.hash);
 }
@@ -183,5 +183,5 @@ fn entries_that_cannot_be_used_are_mistakes_of_the_plan() {
         ..HANDS
     };
     let said = team().own_strategy(&TAKEN).build().expect_err("two mistakes").to_string();
-    assert!(said.contains("two strategies are called `kops`") && said.contains("lacks a description"), "{said}");
+    assert!(said.contains("two strategies are named `kops`") && said.contains("lacks a description"), "{said}");
 }

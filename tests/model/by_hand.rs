@@ -37,7 +37,7 @@ fn a_drain_of_two_pods_under_five_of_six_is_refused_once_and_waits_for_both() {
         let outcome = run(&scenario, seed);
         assert_conserved(&outcome);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
-        assert!(remark(&outcome).ends_with(": 2 pods, 1 refused evictions tried again"), "{}", remark(&outcome));
+        assert!(remark(&outcome).ends_with("(pods: 2, retries of blocked evictions: 1)"), "{}", remark(&outcome));
         let (start, lasted) = steps(&outcome, "draining")[0];
         assert!((start - ACT).abs() < 0.1, "seed {seed}: {start}");
         // The second eviction comes 5 s after the first; its pod goes with one of the kubelet's batches, 10 s apart, or
@@ -54,7 +54,7 @@ fn the_drain_of_a_single_replica_is_an_outage_until_its_successor_is_ready() {
     for seed in SEEDS {
         let outcome = run(&scenario, seed);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "seed {seed}");
-        assert!(remark(&outcome).ends_with(": 1 pods, 0 refused evictions tried again"), "{}", remark(&outcome));
+        assert!(remark(&outcome).ends_with("(pods: 1, retries of blocked evictions: 0)"), "{}", remark(&outcome));
         assert_eq!(outcome.pods.min_ready["web"], 0, "seed {seed}");
         let outage = outcome.requests.longest_outage_s;
         assert!((0.7..5.0).contains(&outage), "seed {seed}: {outage}");

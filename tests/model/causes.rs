@@ -69,12 +69,17 @@ fn exposure_told(scenario: &str, fault: &str) -> String {
 #[test]
 fn an_exposure_says_who_was_away_meanwhile_and_why() {
     for (kind, target, why, who) in [
-        ("pod-delete", "web-0", "master-1 is replaced", "the controller manager on master-1 leads no longer"),
-        ("node-power-off", "master-1", "node-power-off at master-1", "kube-proxy on clients-1 is cut off"),
+        (
+            "pod-delete",
+            "web-0",
+            "replacement or in-place upgrade of master-1 started",
+            "kube-controller-manager on master-1 lost its leader lease",
+        ),
+        ("node-power-off", "master-1", "node-power-off at master-1", "kube-proxy on clients-1 lost access"),
     ] {
         let fault = format!("kind = '{kind}', target = '{target}', at = 'master-1:detaching', offset = '4s999ms'");
         let told = exposure_told("book-ch18", &fault);
-        let meanwhile = told.split_once("meanwhile:").map_or("", |(_, meanwhile)| meanwhile);
+        let meanwhile = told.split_once("during that period:").map_or("", |(_, meanwhile)| meanwhile);
         assert!(meanwhile.contains(why) && meanwhile.contains(who), "{told}");
         assert!(!meanwhile.contains("the kubelet on clients-1"), "who is cut off with it is no cause: {told}");
     }
@@ -83,11 +88,14 @@ fn an_exposure_says_who_was_away_meanwhile_and_why() {
 #[test]
 fn an_exposure_of_which_all_have_heard_names_nobody() {
     let told = exposure_told("book-ch18", "kind = 'pod-crash', target = 'web-0', at = '10s'");
-    assert!(told.contains("pod-crash") && !told.contains("meanwhile"), "{told}");
+    assert!(told.contains("pod-crash") && !told.contains("during that period"), "{told}");
 }
 
 #[test]
 fn kubelets_that_are_cut_off_lead_back_to_their_servers_etcd() {
     let told = exposure_told("kcp-surge", "kind = 'orchestrator-crash', at = 'master-3:draining'");
-    assert!(told.split_once("is cut off").is_some_and(|(before, _)| before.contains("etcd on master-3")), "{told}");
+    assert!(
+        told.split_once("lost access to the API server").is_some_and(|(before, _)| before.contains("etcd on master-3")),
+        "{told}"
+    );
 }

@@ -63,8 +63,8 @@ fn t1_any_accepted_plan_keeps_the_skew_policy_and_none_may_skip_a_minor() {
         assert_eq!(run.skew_violations > 0, breaks_the_skew_policy(name), "{name}: {}", run.skew_violations);
         let skip = ["cluster.version.to=\"1.16.0\"".to_owned()];
         let refused = scenario::load(&path("book-ch18"), &skip, Some(name)).expect_err("it skips a minor").to_string();
-        assert!(refused.contains("lets no API server skip a minor version"), "{name}: {refused}");
-        assert!(refused.contains("strategy.hops") && refused.contains("only kops"), "{name}: {refused}");
+        assert!(refused.contains("does not allow kube-apiserver to skip a minor version"), "{name}: {refused}");
+        assert!(refused.contains("strategy.hops") && refused.contains("except kOps"), "{name}: {refused}");
     }
 }
 
@@ -96,7 +96,10 @@ fn hops_that_are_listed_must_walk_each_minor() {
     assert!(load(r#"["1.15.7", "1.16.9"]"#).is_ok());
     assert!(load(r#"["1.15.7", "1.16.9", "1.17.17"]"#).is_ok());
     let refused = load(r#"["1.16.9"]"#).expect_err("it skips 1.15");
-    assert!(refused.contains("from 1.14.10 to 1.16.9") && refused.contains("list a version of 1.15"), "{refused}");
+    assert!(
+        refused.contains("from 1.14.10 to 1.16.9") && refused.contains("add a 1.15 version to `hops`"),
+        "{refused}"
+    );
     assert!(load(r#""all""#).is_err());
 }
 
@@ -106,7 +109,11 @@ fn etcd_walks_its_own_minors_with_the_control_plane() {
     assert_eq!((run.outcome.verdict, run.outcome.requests.lost), (Verdict::Holds, 0), "{:?}", run.outcome.reasons);
     assert!(!records(&run).iter().any(|record| matches!(record.fact, Fact::MemberRefused { .. })));
     let hops: Vec<&str> = run.outcome.upgrade.remarks.iter().map(|remark| remark.text.as_str()).collect();
-    assert!(hops.contains(&"hop 1 of 3 is done: 1.15.12") && hops.contains(&"hop 2 of 3 is done: 1.16.15"), "{hops:?}");
+    assert!(
+        hops.contains(&"upgrade step 1 of 3 finished at version 1.15.12")
+            && hops.contains(&"upgrade step 2 of 3 finished at version 1.16.15"),
+        "{hops:?}"
+    );
 }
 
 // Kubernetes documentation, "Deprecated API Migration Guide": clients of a version that is gone get 404.
@@ -114,7 +121,7 @@ fn etcd_walks_its_own_minors_with_the_control_plane() {
 fn an_app_that_reads_an_api_that_a_hop_removes_starts_no_more_pods() {
     let uses = r#"app.web.uses_apis=["extensions/v1beta1/Deployment"]"#;
     let scenario = load("hops", None, &[uses]);
-    assert!(scenario.warnings.to_string().contains("1.16 serves no more"), "{}", scenario.warnings);
+    assert!(scenario.warnings.to_string().contains("removed in Kubernetes 1.16"), "{}", scenario.warnings);
     let run = finished(&scenario, 1);
     assert!(records(&run).iter().any(|record| matches!(record.fact, Fact::ApiMissed { .. })));
     assert_ne!(run.outcome.verdict, Verdict::Holds);
@@ -242,7 +249,7 @@ fn up_to_1_28_a_new_member_votes_before_it_has_ever_run() {
 fn a_surge_of_none_needs_three_masters() {
     let overrides = ["strategy.control_plane_max_surge=0".to_owned(), "cluster.control_plane.replicas=1".to_owned()];
     let refused = scenario::load(&path("kcp-surge"), &overrides, None).expect_err("one master").to_string();
-    assert!(refused.contains("needs 3 masters"), "{refused}");
+    assert!(refused.contains("requires at least 3 control-plane nodes"), "{refused}");
     let single = load("kcp-surge", None, &["cluster.control_plane.replicas=1"]);
     let outcome: Outcome = finished(&single, 1).outcome;
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);

@@ -112,7 +112,7 @@ fn t11_flagger_rolls_back_after_interval_times_threshold() {
         let expected = 10.0 * (interval * (1 + threshold)) as f64;
         let errors = lost(&finished, Loss::ServerError) as f64;
         assert!((errors - expected).abs() < 6.0 * expected.sqrt() + 60.0, "{errors} of about {expected}");
-        assert!(finished.outcome.upgrade.remarks.iter().any(|it| it.text.contains("flagger rolls web back")));
+        assert!(finished.outcome.upgrade.remarks.iter().any(|it| it.text.contains("Flagger is rolling back web")));
     }
 }
 
@@ -207,7 +207,7 @@ fn flagger_rolls_a_canary_that_is_never_ready_back_at_its_deadline() {
 #[test]
 fn measurements_without_time_between_them_are_refused_where_they_are_read() {
     for (name, more, said) in [
-        ("argo-canary", "background = true", "`background` needs an `interval`"),
+        ("argo-canary", "background = true", "`background` requires a non-zero `interval`"),
         ("argo-canary", "interval = \"20ms\"", "at least 1s"),
         ("argo-blue-green", "interval = \"20ms\"", "at least 1s"),
         ("service-switch", "interval = \"999ms\"", "at least 1s"),

@@ -168,7 +168,7 @@ fn without_a_backend_a_webhook_refuses_what_it_must_be_asked_about_until_it_is_m
     // kubectl pkg/drain: only 429 is tried again.
     let (must, trace) = outcome(&plan("kops", &more("Fail")), 2);
     assert_eq!(must.upgrade.result, UpgradeResult::Failed);
-    assert!(must.upgrade.blocker.is_some_and(|blocker| blocker.contains("Webhook")));
+    assert!(must.upgrade.blocker.is_some_and(|blocker| blocker.contains("failed calling webhook")));
     let told = times(&trace, refused);
     assert!(!told.is_empty() && told.iter().all(|at| *at >= struck(&trace)), "{told:?}");
     let (may, trace) = outcome(&plan("kops", &more("Ignore")), 2);

@@ -74,7 +74,7 @@ fn a_surge_that_the_quota_refuses_fails_eks_after_its_limit_with_the_old_nodes_u
     let (outcome, trace) = outcome(&scenario, 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed);
     let blocker = outcome.upgrade.blocker.expect("it says why");
-    assert!(blocker.contains("the account's quota is spent"), "{blocker}");
+    assert!(blocker.contains("instance quota is exhausted"), "{blocker}");
     assert_eq!(launched(&trace), [], "no worker was granted");
     assert!(refusals(&trace).iter().all(|(_, why)| *why == Refusal::Quota));
     assert_eq!(outcome.pods.moves, 0);
@@ -228,7 +228,7 @@ fn zones_are_those_of_the_machines_not_of_their_places() {
     let run = finished(&scenario, 1, true);
     // All six fall to zones 2 and 3, so that no new node stands in zone 1, for which EKS waits.
     let blocker = run.outcome.upgrade.blocker.expect("it fails");
-    assert!(blocker.contains("no new machine is ready in zone 1"), "{blocker}");
+    assert!(blocker.contains("no new node is ready in zone 1"), "{blocker}");
     assert_eq!(launched(&run.trace.expect("asked for")).len(), 6);
 }
 
@@ -265,8 +265,8 @@ fn a_stall_names_the_budget_the_pending_pod_and_why_no_node_takes_it() {
     let (outcome, _) = outcome(&plan("kubeadm", more), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled);
     let blocker = outcome.upgrade.blocker.expect("it stalls");
-    assert!(blocker.contains("budget big allows no eviction"), "{blocker}");
-    assert!(blocker.contains("Pending: 0/") && blocker.contains("lack cpu"), "{blocker}");
+    assert!(blocker.contains("PodDisruptionBudget big blocks eviction"), "{blocker}");
+    assert!(blocker.contains("Pending: 0/") && blocker.contains("with insufficient cpu"), "{blocker}");
 }
 
 fn beside(name: &str, more: &str) -> String {
@@ -294,7 +294,8 @@ fn an_autoscaler_takes_the_fresh_surge_nodes_of_a_plan_that_waits_long_between_i
         label.strip_prefix("workers-").is_some_and(|number| number.parse::<u32>().is_ok_and(|number| number > 3))
     };
     let removed = fought.upgrade.remarks.iter().filter_map(|remark| {
-        let (label, _) = remark.text.strip_prefix("cluster-autoscaler: ")?.split_once(" is not needed since")?;
+        let (label, _) =
+            remark.text.strip_prefix("cluster-autoscaler: removing node ")?.split_once(", unneeded since")?;
         is_fresh(label).then_some(label)
     });
     assert!(removed.count() >= 3, "{:?}", fought.upgrade.remarks);
@@ -319,7 +320,7 @@ fn an_autoscaler_that_has_nothing_to_do_leaves_the_run_as_it_is() {
 fn a_descheduler_spends_the_budget_that_a_drain_waits_for() {
     let text = beside("descheduler", "interval = \"60s\"");
     let (alone, with) = (outcome(&plan("kops-1.15", ""), 2).0, outcome(&plan("kops-1.15", &text), 2).0);
-    let asked = with.upgrade.remarks.iter().filter(|remark| remark.text.contains("asks for the eviction"));
+    let asked = with.upgrade.remarks.iter().filter(|remark| remark.text.contains("requesting eviction"));
     assert!(asked.count() > 0, "{:?}", with.upgrade.remarks);
     assert!(with.pods.moves > alone.pods.moves);
     assert_eq!(with.pdb_violations, 0);

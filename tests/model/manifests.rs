@@ -86,9 +86,9 @@ fn one_pool_or_several_are_read_printed_and_described_alike() {
     assert_reads_back(&several);
     for (pool, said) in [
         ("[\"gpu\", \"worker\"]", "`app.web.pool[1]`: there is no node pool `worker`"),
-        ("[\"gpu\", \"gpu\"]", "`gpu` is there twice"),
-        ("[]", "the list has no name"),
-        ("3", "must be a name in quotes or a list of names"),
+        ("[\"gpu\", \"gpu\"]", "`gpu` is listed twice"),
+        ("[]", "the list must contain at least one name"),
+        ("3", "must be a quoted name or a list of names"),
     ] {
         let refused = read(&format!("[app.web]\npool = {pool}\n"), &[]).map(|_| ()).expect_err(pool);
         assert!(refused.contains(said) && refused.matches("error[").count() == 1, "{pool}: {refused}");
@@ -195,7 +195,7 @@ fn a_manual_that_drains_without_flags_stops_where_a_tool_goes_on() {
 fn a_plan_cannot_roll_bare_pods_out() {
     let ended = upgraded(BARE, "name = \"plan\", stage = [{ rollout = \"tool\" }]").outcome.upgrade;
     let why = ended.blocker.unwrap_or_default();
-    assert!(ended.result == UpgradeResult::Failed && why.contains("`tool` has no rollout"), "{why}");
+    assert!(ended.result == UpgradeResult::Failed && why.contains("cannot roll out `tool`"), "{why}");
 }
 
 /// Source: kubernetes `disruption.go` getExpectedScale: neither bare pods nor a Job have a scale to take a share of.
@@ -220,8 +220,8 @@ fn a_budget_is_proposed_only_to_pods_that_drains_evict_and_in_a_form_that_allows
     let proposed =
         |kind| found(kind, "").into_iter().find(|finding| finding.rule == "no-budget").map(|found| found.help);
     assert_eq!(proposed("DaemonSet"), None);
-    assert_eq!(proposed("Deployment").as_deref(), Some("pdb = { max_unavailable = 1 }"));
-    assert_eq!(proposed("Pod").as_deref(), Some("pdb = { min_available = 3 }"));
+    assert_eq!(proposed("Deployment").as_deref(), Some("add a PodDisruptionBudget: pdb = { max_unavailable = 1 }"));
+    assert_eq!(proposed("Pod").as_deref(), Some("add a PodDisruptionBudget: pdb = { min_available = 3 }"));
     let stuck = |kind, more| found(kind, more).iter().any(|finding| finding.rule.starts_with("budget-allows"));
     assert!(stuck("Pod", "pdb = { max_unavailable = 1 }\n") && !stuck("Pod", "pdb = { min_available = 3 }\n"));
     assert!(!stuck("DaemonSet", "pdb = { max_unavailable = 1 }\n"));
@@ -232,9 +232,9 @@ fn bare_pods_and_jobs_are_read_printed_and_have_no_rollouts() {
     let apps = format!("{BARE}[app.batch]\nkind = \"Job\"\nlocal_data = true\npdb = {{ min_available = 1 }}\n");
     assert_reads_back(&cluster(&apps, &[]));
     for (key, said) in [
-        ("restart_at = \"1m\"", "get no new template"),
-        ("hpa = { max = 3 }", "are not scaled"),
-        ("rollout = { max_surge = 1 }", "have no rollout"),
+        ("restart_at = \"1m\"", "has no rolling restart"),
+        ("hpa = { max = 3 }", "cannot be autoscaled"),
+        ("rollout = { max_surge = 1 }", "have no update strategy"),
     ] {
         let refused = read(&format!("{BARE}{key}\n"), &[]).map(|_| ()).expect_err(key);
         assert!(refused.contains(said), "{key}: {refused}");
@@ -293,7 +293,7 @@ fn a_pod_whose_volume_went_with_its_machine_waits_for_ever() {
     let checked = upgraded(&format!("{DB}critical = true\n"), "name = \"kops\"").outcome.upgrade;
     let why = checked.blocker.unwrap_or_default();
     assert_eq!(checked.result, UpgradeResult::Failed, "but at critical pods");
-    assert!(why.contains("db-") && why.contains("without its volume"), "{why}");
+    assert!(why.contains("db-") && why.contains("without the pod's local volume"), "{why}");
 }
 
 /// Source: kubernetes `pkg/volume/local`: the node is there again, and the volume's path is not.
@@ -329,10 +329,10 @@ fn a_volume_of_one_node_is_read_printed_and_pointed_at() {
             .collect()
     };
     let replaced: Vec<String> = rules(DB, "kops");
-    assert!(replaced.len() == 1 && replaced[0].contains("`kops` replaces machines"), "{replaced:?}");
+    assert!(replaced.len() == 1 && replaced[0].contains("`kops` replaces nodes"), "{replaced:?}");
     assert_eq!(rules(DB, "kubeadm"), Vec::<String>::new());
     let single = rules("[app.files]\nvolume = { binds = \"node\" }\n", "kubeadm");
-    assert!(single.len() == 1 && single[0].contains("one node only"), "{single:?}");
+    assert!(single.len() == 1 && single[0].contains("bound to one node"), "{single:?}");
     assert_eq!(rules("[app.files]\nvolume = { binds = \"zone\" }\n", "kops"), Vec::<String>::new());
 }
 

@@ -387,8 +387,8 @@ fn a_pod_whose_volume_is_in_a_zone_without_a_free_node_stays_pending_and_the_blo
     let outcome = run(&cluster(DISKS, &[drain, "limits.horizon=\"3h\""]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "{:?}", outcome.upgrade.blocker);
     let why = outcome.upgrade.blocker.unwrap_or_default();
-    assert!(why.contains("Pending: no zone-c node, 0/"), "{why}");
-    assert!(why.contains("budget db allows no eviction of pod db-"), "{why}");
+    assert!(why.contains("Pending: 0/") && why.contains("(the volume is in zone-c)"), "{why}");
+    assert!(why.contains("PodDisruptionBudget db blocks eviction of pod db-"), "{why}");
 }
 
 /// Source: `reconciler.go`: detach once unmounted, attach, then the pod starts.

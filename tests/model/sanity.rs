@@ -331,7 +331,10 @@ fn a_budget_of_its_only_replica_never_lets_the_drain_end() {
     for seed in 1..=3 {
         let stalled = Story::of(&read(&cluster(25, ""), &overrides, None), seed).outcome;
         assert_eq!(stalled.upgrade.result, UpgradeResult::Stalled, "seed {seed}");
-        assert!(stalled.upgrade.blocker.is_some_and(|blocker| blocker.contains("budget web")), "seed {seed}");
+        assert!(
+            stalled.upgrade.blocker.is_some_and(|blocker| blocker.contains("PodDisruptionBudget web")),
+            "seed {seed}"
+        );
         let failed = Story::of(&read(&cluster(25, ""), &overrides, Some("kops")), seed).outcome;
         assert_eq!(failed.upgrade.result, UpgradeResult::Failed, "seed {seed}");
         let drains = failed.upgrade.steps.iter().filter(|step| step.phase == "draining");

@@ -79,7 +79,17 @@ fn an_upgrade_that_does_not_complete_names_what_it_waits_for() {
             let names_one = blocker.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '.').any(|word| {
                 word.len() > 2 && word.contains(|c: char| c.is_ascii_digit()) || word.contains('-') && word.len() > 3
             });
-            let says = ["budget", "pdb", "quota", "API", "etcd", "not ready", "pod", "node", "master", "operator"];
+            let says = [
+                "PodDisruptionBudget",
+                "quota",
+                "API",
+                "etcd",
+                "not ready",
+                "pod",
+                "node",
+                "control plane",
+                "operator",
+            ];
             assert!(names_one || says.iter().any(|word| blocker.contains(word)), "{name}: `{blocker}`");
         }
     }
@@ -227,7 +237,7 @@ fn a_single_replica_is_out_until_its_successor_is_ready_despite_its_hook() {
 fn a_budget_without_room_stalls_the_plan_and_loses_nothing() {
     for outcome in outcomes("stuck-pdb", &[]) {
         assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "seed {}", outcome.seed);
-        assert!(outcome.upgrade.blocker.as_ref().is_some_and(|blocker| blocker.contains("budget web")));
+        assert!(outcome.upgrade.blocker.as_ref().is_some_and(|blocker| blocker.contains("PodDisruptionBudget web")));
         assert_eq!((broken(&outcome), outcome.requests.lost), (BTreeSet::from(["completion"]), 0));
     }
     let texts = &[];
@@ -285,7 +295,7 @@ fn a_webhook_that_is_asked_about_leases_loses_all_nodes_while_its_only_pod_is_aw
         let blocker = outcome.upgrade.blocker.unwrap_or_default();
         assert!(blocker.contains("tools-1.1 is not ready"), "seed {}: {blocker}", outcome.seed);
         assert!(
-            blocker.contains("webhook policy (failurePolicy Fail) refuses UPDATE"),
+            blocker.contains("webhook policy (failurePolicy: Fail) rejects UPDATE"),
             "seed {}: {blocker}",
             outcome.seed
         );
@@ -319,7 +329,7 @@ fn a_surge_without_quota_waits_or_fails_by_tool_and_drains_nothing() {
                 "seed {seed}"
             );
             let blocker = outcome.upgrade.blocker.expect("it says why");
-            assert!(blocker.contains("the account's quota is spent"), "{blocker}");
+            assert!(blocker.contains("instance quota is exhausted"), "{blocker}");
         }
         assert_completed(&outcomes("quota-surge", &[&name, "cluster.cloud.quota=\"unlimited\""]));
     }
@@ -332,7 +342,11 @@ fn a_master_whose_zone_has_no_machine_leaves_etcd_without_a_margin() {
         let etcd = outcome.etcd.expect("kops shows its etcd");
         assert_eq!((etcd.quorum_breaks, etcd.min_margin, etcd.min_members), (0, 0, 2));
         let blocker = outcome.upgrade.blocker.expect("it says why");
-        assert!(blocker.contains("masters gets no machine in zone 2: its zone has no capacity"), "{blocker}");
+        assert!(
+            blocker
+                .contains("cannot launch a node for the control plane in zone 2: the zone has insufficient capacity"),
+            "{blocker}"
+        );
     }
 }
 
@@ -342,7 +356,7 @@ fn an_autoscaler_takes_fresh_nodes_of_a_roll_away_in_some_runs_and_nothing_is_lo
     assert_completed(&alone);
     assert_completed(&fought);
     let removes =
-        |outcome: &Outcome| outcome.upgrade.remarks.iter().any(|remark| remark.text.contains("is not needed since"));
+        |outcome: &Outcome| outcome.upgrade.remarks.iter().any(|remark| remark.text.contains("unneeded since"));
     for (alone, fought) in alone.iter().zip(&fought) {
         assert!(!removes(alone), "seed {}", alone.seed);
         assert_eq!((fought.requests.lost, fought.pdb_violations), (0, 0), "seed {}", fought.seed);

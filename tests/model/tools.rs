@@ -183,7 +183,11 @@ fn karpenter_passes_a_node_over_whose_budget_allows_nothing_and_replaces_the_oth
     let outcome = under("karpenter-drift", 4, KEPT, &[]);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "one node is never replaced");
     assert_eq!(steps(&outcome, "draining").count(), 3, "{:?}", outcome.upgrade.steps);
-    assert!(outcome.upgrade.blocker.as_deref().is_some_and(|why| why.contains("budget kept")), "{:?}", outcome.upgrade);
+    assert!(
+        outcome.upgrade.blocker.as_deref().is_some_and(|why| why.contains("PodDisruptionBudget kept")),
+        "{:?}",
+        outcome.upgrade
+    );
     let bounded = under("karpenter-drift", 4, KEPT, &["strategy.termination_grace_period=\"30m\""]);
     assert_eq!(bounded.upgrade.result, UpgradeResult::Completed);
 }
@@ -289,7 +293,7 @@ name = "none"
 "#;
     let outcome = run(&scenario(&[KEPT, rest], &[same]), 1);
     let said = |words: &str| outcome.upgrade.remarks.iter().any(|remark| remark.text.contains(words));
-    assert!(said("is not needed") && !said("a budget refused"), "{:?}", outcome.upgrade.remarks);
+    assert!(said("unneeded since") && !said("a PodDisruptionBudget blocked eviction"), "{:?}", outcome.upgrade.remarks);
 }
 
 /// The API as a client sees it that asks once a second through the address of the control plane.

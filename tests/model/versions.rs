@@ -309,7 +309,7 @@ fn a_probe_that_turns_red_first_empties_a_node_that_still_serves() {
 fn what_stops_an_upgrade_before_its_first_node_is_said_without_a_run() {
     let plan = cluster("1.33.1", "1.35.1", "[app.web]\n[strategy]\nname = \"kops\"\nhops = \"each-minor\"\n");
     let told: Vec<&str> = plan.warnings.messages().collect();
-    assert!(told.iter().any(|said| said.contains("etcd would go from 3.5.21 to 3.6")), "{told:?}");
+    assert!(told.iter().any(|said| said.contains("upgrading etcd from 3.5.21 to 3.6")), "{told:?}");
     let found = checks::all(&plan);
     assert!(found.iter().any(|finding| finding.message.contains("cgroup v1")), "{found:?}");
     let managed = cluster("1.33.1", "1.34.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
@@ -319,7 +319,11 @@ fn what_stops_an_upgrade_before_its_first_node_is_said_without_a_run() {
 #[test]
 fn a_version_beyond_the_newest_known_is_taken_for_it_and_says_so() {
     let plan = cluster("1.36", "1.37.0-beta.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
-    assert!(plan.warnings.messages().any(|said| said.contains("Kubernetes 1.37 is not known here")));
+    assert!(
+        plan.warnings
+            .messages()
+            .any(|said| said.contains("Kubernetes 1.37 is newer than the versions that rollproof knows"))
+    );
     let outcome = run(&plan, 1);
     assert_eq!((outcome.upgrade.result, outcome.verdict), (UpgradeResult::Completed, Verdict::Holds));
 }

@@ -17,10 +17,12 @@ fn a_webhook_that_must_be_asked_about_its_own_pods_deadlocks_the_roll_and_is_nam
         assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "seed {seed}");
         let blocker = outcome.upgrade.blocker.expect("a stall has one");
         assert!(
-            blocker.contains("webhook policy (failurePolicy Fail) refuses CREATE pods: no pod of policy is ready"),
+            blocker.contains(
+                "webhook policy (failurePolicy: Fail) rejects CREATE pods: its backend policy has no ready pods"
+            ),
             "seed {seed}: {blocker}"
         );
-        assert!(blocker.contains("budget web"), "seed {seed}: {blocker}");
+        assert!(blocker.contains("PodDisruptionBudget web"), "seed {seed}: {blocker}");
     }
 }
 

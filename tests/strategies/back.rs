@@ -126,5 +126,5 @@ fn a_tool_that_dies_for_good_leaves_the_upgrade_where_it_is() {
     let crash = "fault=[{ kind = \"orchestrator-crash\", at = \"5m\", lasting = \"never\" }]";
     let outcome = run(&load("book-ch18", "kops", &[crash]), 1);
     assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled);
-    assert_eq!(outcome.upgrade.blocker.as_deref(), Some("the tool that runs the plan is dead"));
+    assert_eq!(outcome.upgrade.blocker.as_deref(), Some("the upgrade tool crashed and has not been restarted"));
 }

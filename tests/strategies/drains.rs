@@ -2,7 +2,7 @@
 
 use rollproof::sim::outcome::{Outcome, UpgradeResult};
 
-use super::{load, longest, run};
+use super::{load, load_own, longest, run};
 
 /// A worker whose kubelet is dead from the first worker's turn on: a node of the same group that is never Ready.
 const DEAD_WORKER: &str =
@@ -109,7 +109,7 @@ fn t7_a_blocked_drain_ends_in_each_tools_own_way_at_its_own_time() {
             }
             None => {
                 let blocker = outcome.upgrade.blocker.as_deref().unwrap_or_default();
-                assert!(blocker.contains("budget web allows no eviction"), "{name}: {blocker}");
+                assert!(blocker.contains("PodDisruptionBudget web blocks eviction"), "{name}: {blocker}");
                 assert!(outcome.events < 3_000, "{name}: a plan that is blocked makes no events: {}", outcome.events);
             }
         }
@@ -168,4 +168,18 @@ fn t9_two_budgets_on_a_pod_defeat_every_eviction_and_no_deletion() {
             assert_eq!(outcome.upgrade.result, result, "{name}: {:?}", outcome.upgrade.blocker);
         }
     }
+}
+
+#[test]
+fn an_upgrade_that_a_pdb_stops_is_reported_as_blocked_by_a_pdb() {
+    let stalled = load_own("stuck-pdb", &[]);
+    let timed_out = load("stuck-pdb", "kops", &[]);
+    let rejected = load("stuck-pdb", "aks-rolling", &["app.web.pdb={ max_unavailable = 0 }"]);
+    let overlapping = load_own("strategies/kubeadm-worst", &[]);
+    for scenario in [stalled, timed_out, rejected, overlapping] {
+        let upgrade = run(&scenario, 1).upgrade;
+        assert!(upgrade.is_blocked_by_pdb(), "{}: {:?}", scenario.strategy.name(), upgrade.blocker);
+    }
+    let upgrade = run(&load_own("strategies/talos-k8s-worst", &[]), 1).upgrade;
+    assert!(upgrade.blocker.is_some() && !upgrade.is_blocked_by_pdb(), "{:?}", upgrade.blocker);
 }

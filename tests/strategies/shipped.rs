@@ -79,6 +79,7 @@ fn every_scenario_of_a_strategy_ends_as_its_comment_says() {
             };
             let right = broken == claim.laws
                 && claim.holds == (outcome.verdict == Verdict::Holds)
+                && (outcome.upgrade.is_blocked_by_pdb() || !blocker.contains("PodDisruptionBudget"))
                 && claim.said.iter().all(|said| told(&said));
             if !right {
                 wrong += &format!("{name}, seed {seed}: {:?} {broken:?}; {blocker}; {remarks:?}\n", outcome.verdict);

@@ -41,7 +41,7 @@ rollproof::check! {
 }
 
 rollproof::check! {
-    #[should_panic(expected = "replay: rollproof run")]
+    #[should_panic(expected = "reproduce: rollproof run")]
     fn a_shop_of_one_pod_is_found_out(case in cases_of((1..4_u32).prop_map(|pods| shop(3, pods)))) {
         let outcome = case.run()?;
         proptest::prop_assert_eq!(outcome.verdict, Verdict::Holds);

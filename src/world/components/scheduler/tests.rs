@@ -138,7 +138,7 @@ fn one_per_host_leaves_a_further_pod_nowhere_to_go() {
         play.place(WEB).expect("there is a free host");
     }
     let why = play.place(WEB).expect_err("no host is free");
-    assert_eq!(why.to_string(), "0/3 nodes: 3 have a pod of the app");
+    assert_eq!(why.to_string(), "0/3 nodes are available: 3 not matching pod anti-affinity rules");
 }
 
 /// `interpodaffinity`: a terminating pod holds its host until it is gone; `podtopologyspread/common.go` no longer counts
@@ -178,7 +178,7 @@ fn requests_not_use_fill_a_node() {
     for _ in 0..4 {
         play.place(WEB).expect("two on each of 4000 millicores");
     }
-    assert_eq!(play.place(WEB).expect_err("full").to_string(), "0/2 nodes: 2 lack cpu");
+    assert_eq!(play.place(WEB).expect_err("full").to_string(), "0/2 nodes are available: 2 with insufficient cpu");
 }
 
 #[test]
@@ -199,7 +199,10 @@ fn tainted_and_missing_nodes_take_nothing() {
     play.put(Change::DeleteNode { node: NodeId(1) });
     assert_eq!(play.place(WEB), Ok(NodeId(2)));
     play.put(Change::NodeTaints { node: NodeId(2), no_schedule: true, no_execute: true });
-    assert_eq!(play.place(WEB).expect_err("none left").to_string(), "0/2 nodes: 2 tainted");
+    assert_eq!(
+        play.place(WEB).expect_err("none left").to_string(),
+        "0/2 nodes are available: 2 with an untolerated taint"
+    );
 }
 
 #[test]
