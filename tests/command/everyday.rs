@@ -153,7 +153,7 @@ fn files_as_people_write_them_are_read_or_refused_with_the_cause() {
     assert!(code == Some(1) && shown.contains("1.14.10 to 1.15.0"), "{shown}");
     for (from, to, cause) in [
         ("\"kops-1.15\"", "\u{201c}kops-1.15\u{201d}", "typographic"),
-        ("replicas = 1", "replicas = 8\ncpu = 1000", "pods find a node"),
+        ("replicas = 1", "replicas = 8\ncpu = 1000", "can be scheduled"),
         ("replicas = 1", "replicas = 8\ncpu = 1000", "with insufficient cpu"),
     ] {
         let (code, _, said) = ask(from, to);
@@ -239,7 +239,7 @@ fn amounts_mean_what_they_mean_to_kubernetes() {
         let plan = PLAN.replacen("count = 2", node, 1).replace("replicas = 1", &format!("replicas = 4\n{resources}"));
         let home = home("plan.toml", &plan);
         let (code, shown, said) = rollproof(home.path(), &["run", "plan.toml", "--no-out"]);
-        assert!(code == Some(1) || said.contains("pods find a node"), "{resources}: {shown}{said}");
+        assert!(code == Some(1) || said.contains("can be scheduled"), "{resources}: {shown}{said}");
         code == Some(1)
     };
     for same in ["cpu = \"800m\"", "cpu = \"0.8\"", "cpu = 800", "memory = \"1536Mi\"", "memory = \"1.5Gi\""] {

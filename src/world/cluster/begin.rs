@@ -37,7 +37,7 @@ use crate::world::traffic::Traffic;
 
 /// The cluster cannot be healthy, upgrade or not.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{app}: only {placed} of {replicas} pods find a node: {why}")]
+#[error("only {placed} of the {replicas} pods of workload {app} can be scheduled: {why}")]
 pub struct NeverHealthy {
     /// The app whose pods find no node.
     pub app: String,
@@ -279,7 +279,7 @@ impl World {
     /// A write that was there before the run began.
     pub(super) fn set(&mut self, change: Change) {
         let done = self.store.apply(&change, Time::ZERO);
-        debug_assert!(done.is_ok(), "the first state is consistent: {change:?}");
+        debug_assert!(done.is_ok(), "the API store rejected a write of the initial cluster state: {change:?}");
     }
 
     fn fill_budgets(&mut self) {

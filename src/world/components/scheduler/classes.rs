@@ -89,7 +89,7 @@ impl Classes {
             let from = self.looks % nodes.len().div_ceil(CHECKED).max(1) * CHECKED;
             for node in (from..nodes.len()).take(CHECKED).map(NodeId::from_index) {
                 let (word, bit) = bit_of(node);
-                assert_eq!(class.scores[word].get(bit), anew(node), "what was looked up before is so still");
+                assert_eq!(class.scores[word].get(bit), anew(node), "a cached node score is out of date");
             }
         }
     }
