@@ -189,7 +189,7 @@ pub fn cases_of(builders: impl Strategy<Value = ScenarioBuilder> + 'static) -> B
         let scenario = builder.build().ok()?;
         Some(Case { scenario, seed })
     };
-    (builders, seeds()).prop_filter_map("the generated scenario must be valid", built).boxed()
+    (builders, seeds()).prop_filter_map("the test case generator produced an invalid scenario", built).boxed()
 }
 
 /// Runs of any cluster with an app `web`, sometimes another app `api`, and any strategy, under so many faults at most;

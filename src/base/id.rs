@@ -24,7 +24,7 @@ macro_rules! ids {
         impl $crate::base::Id for $name {
             #[inline]
             fn from_index(index: usize) -> Self {
-                debug_assert!(index < u32::MAX as usize, "an id must fit in 32 bits");
+                debug_assert!(index < u32::MAX as usize, "an id is too large to fit in 32 bits");
                 $name(index as u32)
             }
             #[inline]

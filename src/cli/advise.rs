@@ -34,7 +34,8 @@ pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Re
     asked.apply.iter().chain(&asked.patch).try_for_each(|path| init::is_free(path))?;
     let manifests = source.into_imported();
     if asked.patch.is_some() && manifests.is_none() {
-        let help = "pass your manifests instead, or use --apply FILE to write the changed scenario";
+        let help = "pass Kubernetes manifests to use --patch, or use --apply FILE to write the scenario with the \
+                    suggested changes";
         return Err(Failure::Input(format!(
             "error: --patch needs Kubernetes manifests, but the input is a scenario\n  help: {help}"
         )));

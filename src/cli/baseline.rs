@@ -91,7 +91,11 @@ fn same_question(file: &Path, before: &Accepted, now: &str) -> Result<(), Failur
     }
     let mut lines = vec![format!("error: baseline `{}` was recorded with different `prove` options", file.display())];
     lines.extend(before.apart(now).into_iter().map(|part| format!("  {part}")));
-    lines.push("  help: use the same options, or replace the baseline with --update-baseline".to_owned());
+    lines.push(
+        "  help: run `prove` with the options that the baseline was recorded with, or replace the baseline with \
+         --update-baseline"
+            .to_owned(),
+    );
     let lines: Vec<String> = lines.iter().flat_map(|line| broken(line, COLUMNS)).collect();
     Err(Failure::Input(lines.join("\n")))
 }

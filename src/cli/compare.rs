@@ -149,7 +149,8 @@ fn varied(asked: &Compare) -> Result<Vec<(String, Plan)>, Failure> {
         None => asked.strategies.iter().map(|name| (name.clone(), plan(own(), Some(name.clone())))).collect(),
     };
     if plans.len() < 2 {
-        let help = "use --strategies kops,gke-surge or --vary app.web.replicas=2,4, for example";
+        let help =
+            "choose what to compare, for example with --strategies kops,gke-surge or --vary app.web.replicas=2,4";
         return Err(Failure::Input(format!(
             "error: `compare` needs at least two strategies or values\n  help: {help}"
         )));

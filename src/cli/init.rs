@@ -42,8 +42,10 @@ pub(crate) fn is_free(file: &Path) -> Result<(), Failure> {
         return Ok(());
     }
     let (what, help) = match file.is_dir() {
-        true => ("already exists and is a directory", "choose a path that does not exist yet"),
-        false => ("already exists", "choose another file name, or delete the existing file"),
+        true => {
+            ("already exists and is a directory", "choose a path for the new scenario file that does not exist yet")
+        }
+        false => ("already exists", "choose another name for the new scenario file, or delete the existing file"),
     };
     Err(Failure::Input(format!("error: `{}` {what}\n  help: {help}", escaped(&file.to_string_lossy()))))
 }

@@ -136,7 +136,8 @@ impl Desk {
         })?;
         let plan = scenario::load(&path, &[], None).map_err(|problems| Failure::Input(format!("{problems:#}")))?;
         let (number, lab) = lab::of_plan(&plan.name).ok_or_else(|| {
-            let help = "help: restore the original `name` key, or start again with `rollproof lab start`";
+            let help = "help: restore the original `name` key in the lab's scenario file, or start again with \
+                        `rollproof lab start`";
             Failure::Input(format!(
                 "error: the scenario name in `{}` does not match any lab\n  {help}",
                 escaped(&shown)

@@ -127,5 +127,8 @@ fn differing(one: &str, other: &str) -> String {
     }
     let keys: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
     let differ = keys.into_iter().filter(|key| one.get(*key) != other.get(*key));
-    format!("these inputs differ: {}", differ.map(|key| escaped(key).into_owned()).collect::<Vec<_>>().join(", "))
+    format!(
+        "the shards were run with different inputs: {}",
+        differ.map(|key| escaped(key).into_owned()).collect::<Vec<_>>().join(", ")
+    )
 }

@@ -146,7 +146,10 @@ pub(crate) struct Progress {
 
 impl Progress {
     /// Progress of `what`; never drawn unless `shown`.
-    #[expect(clippy::disallowed_methods, reason = "people wait by the wall clock; no result depends on it")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the progress display needs the wall clock; no simulation result depends on it"
+    )]
     pub(crate) fn new(what: &'static str, shown: bool) -> Progress {
         Progress { since: Instant::now(), bar: OnceCell::new(), what, shown }
     }

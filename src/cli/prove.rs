@@ -182,7 +182,10 @@ impl Drop for Sets<'_> {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "people wait by the wall clock; what is missing then is said")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the time budget needs the wall clock; the report says what was not run when it expired"
+)]
 fn search(
     plan: &Scenario,
     ask: &Ask,

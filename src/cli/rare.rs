@@ -24,7 +24,9 @@ pub(crate) fn rare(args: &Args, asked: &Rare, terminal: &mut Terminal) -> Result
             NoDistance::Unknown { nearest: None, .. } => {
                 "use --of etcd-quorum, or --of ready:NAME with the name of a workload".to_owned()
             }
-            NoDistance::Hidden { .. } => "use --of ready:NAME with the name of a workload instead".to_owned(),
+            NoDistance::Hidden { .. } => {
+                "use --of ready:NAME to estimate the probability that workload NAME has no Ready pod".to_owned()
+            }
         };
         Failure::Input(format!("error: {}\n  help: {help}", escaped(&none.to_string())))
     })?;

@@ -84,11 +84,12 @@ fn stray_characters_are_named_where_they_stand() {
     let cr = line("p = 1\r surge = 1");
     assert_eq!(
         cr,
-        ["2:6 E0103 carriage return must be followed by newline, expected newline | end lines with LF or CRLF"]
+        ["2:6 E0103 carriage return must be followed by newline, expected newline | end each line of the file with \
+             LF or CRLF"]
     );
     for (text, place) in [("about = \"a\0b\"", "2:11"), ("about = 'a\u{1b}b'", "2:11")] {
         let wanted = format!(
-            "{place} E0103 control character in a string | write the character as an escape sequence, such as \
+            "{place} E0103 control character in a string | write the control character as an escape sequence, such as \
                  \"\\u001b\""
         );
         assert_eq!(line(text), [wanted]);
@@ -117,7 +118,7 @@ fn a_count_of_the_wrong_type_or_size_says_what_was_found() {
         let said = line(&format!("replicas = {value}"));
         assert!(said.len() == 1 && said[0].split(" | ").next() == Some(wanted.as_str()), "{said:?}");
     }
-    assert!(line("replicas = \"3\"")[0].ends_with(" | write it without quotes: 3"));
+    assert!(line("replicas = \"3\"")[0].ends_with(" | write the value without quotes: 3"));
     let huge = "`18446744073709551615` does not fit in a 64-bit integer";
     assert_eq!(line("replicas = 18446744073709551615"), [format!("2:12 E0105 {huge}")]);
 }
@@ -274,7 +275,7 @@ fn unquoted_text_asks_for_quotes() {
     let space = "2:7 E0103 non-ASCII space (U+00A0) is not allowed in TOML";
     assert!(line("mode =\u{a0}\"kops\"")[0].starts_with(space), "{:?}", line("mode =\u{a0}\"kops\""));
     let fence = problems_of("```toml\n[cluster]\n```\n");
-    assert!(fence[0].contains("a Markdown code fence") && fence[0].contains("between the fences"), "{fence:?}");
+    assert!(fence[0].contains("a Markdown code fence") && fence[0].contains("the TOML between them"), "{fence:?}");
     let curly = "2:8 E0103 `\u{201c}kops\u{201d}` uses curly (typographic) quotes, which TOML does not accept";
     assert_eq!(line("mode = \u{201c}kops\u{201d}"), [format!("{curly} | use straight quotes: \"kops\"")]);
     assert_eq!(line("on = True"), ["2:6 E0103 `True` is not a valid TOML value | write `true`"]);

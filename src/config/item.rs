@@ -351,7 +351,7 @@ impl<'a> Item<'a> {
             _ => None,
         };
         self.problems.misread(match unquoted {
-            Some(plain) => problem.help(format!("write it without quotes: {plain}")),
+            Some(plain) => problem.help(format!("write the value without quotes: {plain}")),
             None => problem,
         });
         None

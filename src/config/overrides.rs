@@ -125,7 +125,7 @@ impl Override {
                 };
                 let help = match nearest(key, names.iter().copied()) {
                     Some(meant) => format!("did you mean `{meant}`?"),
-                    None if names.is_empty() => "select an element by its index, as in `[0]`".to_owned(),
+                    None if names.is_empty() => "select an array element by its index, as in `[0]`".to_owned(),
                     None => format!("available names: {}", listed(&names)),
                 };
                 return Err(wrong(message).help(help));

@@ -237,7 +237,7 @@ impl Entry {
         for (index, setting) in self.settings.iter().enumerate() {
             let mut wrong = |what: &str| mistakes.push(format!("`{}.{}`: {what}", self.name, setting.key));
             if !snake(setting.key) {
-                wrong("the key is not in snake_case");
+                wrong("the setting's key is not in snake_case");
             }
             if self.settings[..index].iter().any(|other| other.key == setting.key) {
                 wrong("the setting is declared twice");

@@ -146,11 +146,13 @@ impl Found {
         if let Some(space) = near.into_iter().find(|c| c.is_whitespace() && !c.is_ascii()) {
             self.damage = !self.message.starts_with("string values must be quoted");
             self.message = format!("non-ASCII space (U+{:04X}) is not allowed in TOML", space as u32);
-            self.help =
-                Some("replace it with a plain space; it may have been pasted from a web page or document".to_owned());
+            self.help = Some(
+                "replace the non-ASCII space with a plain one; it may have been pasted from a web page or document"
+                    .to_owned(),
+            );
         } else if line.starts_with("```") || line.starts_with("~~~") {
             self.message = "a Markdown code fence is not valid TOML".to_owned();
-            self.help = Some("keep only the text between the fences".to_owned());
+            self.help = Some("remove the Markdown code fences and keep only the TOML between them".to_owned());
         } else if self.message.starts_with("string values must be quoted") {
             self.damage = false;
             if written.is_empty() {
@@ -197,7 +199,7 @@ impl Found {
             if text[..self.range.start].ends_with('\r') {
                 self.range = self.range.start - 1..self.range.start;
             }
-            self.help = Some("end lines with LF or CRLF".to_owned());
+            self.help = Some("end each line of the file with LF or CRLF".to_owned());
         }
     }
 
@@ -229,7 +231,7 @@ impl Found {
         let mark = self.message.split_once("string, expected ").map_or("", |(_, mark)| mark.trim_matches('`'));
         if stray {
             self.message = "control character in a string".to_owned();
-            self.help = Some("write the character as an escape sequence, such as \"\\u001b\"".to_owned());
+            self.help = Some("write the control character as an escape sequence, such as \"\\u001b\"".to_owned());
         } else if !matches!(mark, "\"" | "'") {
             // The parser says it well enough.
         } else if self.damage {

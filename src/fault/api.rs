@@ -13,8 +13,8 @@ pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-server-crash",
         about: "A kube-apiserver process crashes and is restarted.",
-        details: "Its connections close, and clients reconnect through the load balancer. The fault ends when the \
-                  process starts again, as when the kubelet restarts a static pod.",
+        details: "When kube-apiserver crashes, its connections close, and clients reconnect through the load balancer. \
+             The fault ends when the process starts again, as when the kubelet restarts a static pod.",
         settings: &SIGNAL,
         sources: &["kubernetes staging/src/k8s.io/apiserver/pkg/server/genericapiserver.go"],
     },
@@ -37,9 +37,9 @@ pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-overload",
         about: "An API server is overloaded: every write waits in a queue before it is processed.",
-        details: "All writes through this API server (pod bindings, status updates, endpoint updates, evictions) are \
-                  delayed by `wait`. Lease renewals and node heartbeats have their own priority levels and are not \
-                  delayed; neither are watches. The fault ends when the queue is empty.",
+        details: "While an API server is overloaded, all writes through it (pod bindings, status updates, endpoint \
+             updates, evictions) are delayed by `wait`. Lease renewals and node heartbeats have their own priority \
+             levels and are not delayed; neither are watches. The fault ends when the queue is empty.",
         settings: &API_OVERLOAD_SETTINGS,
         sources: &["Kubernetes documentation, \"API Priority and Fairness\""],
     },
@@ -47,7 +47,8 @@ pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof estimate: time to find a client that keeps repeating expensive LIST requests",
+        source: "rollproof's estimate of how long an API server stays overloaded: the time to find a client that keeps \
+             repeating expensive LIST requests",
     }),
     strike: api_overload,
 };
@@ -58,8 +59,8 @@ static API_OVERLOAD_SETTINGS: [Setting; 1] = [Setting {
     kind: Kind::Duration { min: Span::millis(10), max: Span::secs(15) },
     default: "\"5s\"",
     unit: "",
-    source: "rollproof estimate: a long wait for a client, but below the queue's limit of 15 s (a quarter of the \
-             request timeout)",
+    source: "rollproof's estimate of a write's wait in an overloaded API server: long for a client, but below the \
+         queue's limit of 15 s (a quarter of the request timeout)",
 }];
 
 fn api_overload(values: &Values, victim: Victim) -> Option<Strike> {
@@ -75,9 +76,10 @@ pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "load-balancer-flap",
         about: "The load balancer's health checks of a healthy API server alternate between failing and passing.",
-        details: "Each time enough checks fail, the load balancer takes the API server out of rotation and sends new \
-                  connections to the others. If it also closes existing connections (`on_down`), all clients of that \
-                  server must reconnect. When the fault ends, health checks report the server's real state again.",
+        details: "While its health checks flap, the API load balancer repeatedly takes a healthy API server out of \
+             rotation and sends new connections to the others. If it also closes existing connections (`on_down`), \
+             all clients of that server must reconnect. When the fault ends, health checks report the server's real \
+             state again.",
         settings: &LOAD_BALANCER_FLAP_SETTINGS,
         sources: &["Elastic Load Balancing user guide, health checks", "HAProxy configuration manual, on-marked-down"],
     },
@@ -85,7 +87,8 @@ pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof estimate: time for an operator to fix the network path of the health checks",
+        source: "rollproof's estimate of how long health checks flap: the time for an operator to fix their network \
+                 path",
     }),
     strike: load_balancer_flap,
 };
@@ -93,19 +96,21 @@ pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
 static LOAD_BALANCER_FLAP_SETTINGS: [Setting; 2] = [
     Setting {
         key: "fail",
-        about: "Duration of each period in which the health checks fail.",
+        about: "Duration of each period in which the API server's health checks fail.",
         kind: Kind::Duration { min: Span::secs(1), max: Span::mins(60) },
         default: "\"60s\"",
         unit: "",
-        source: "rollproof estimate: long enough to mark a target unhealthy with any default health check settings",
+        source: "rollproof's estimate of how long flapping health checks fail at a time: long enough to mark a target \
+             unhealthy with any default health check settings",
     },
     Setting {
         key: "pass",
-        about: "Duration of each period in which the health checks pass.",
+        about: "Duration of each period in which the API server's health checks pass.",
         kind: Kind::Duration { min: Span::secs(1), max: Span::mins(60) },
         default: "\"60s\"",
         unit: "",
-        source: "rollproof estimate: equal to the default of `fail`",
+        source: "rollproof's estimate of how long flapping health checks pass at a time: as long as they fail by \
+                 default",
     },
 ];
 
@@ -123,10 +128,10 @@ pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "load-balancer-lag",
         about: "The API load balancer is slow to act on health check results and on target registration changes.",
-        details: "A stopped API server stays in rotation longer, so new connections to it fail or hang. A recovered \
-                  API server receives traffic later. If control-plane nodes are replaced faster than the load balancer \
-                  reacts, it may have no working target. When the fault ends, the load balancer reacts at its normal \
-                  speed.",
+        details: "While the API load balancer lags, a stopped API server stays in rotation longer, so new connections \
+                  to it fail or hang. A recovered API server receives traffic later. If control-plane nodes are \
+                  replaced faster than the load balancer reacts, it may have no working target. When the fault ends, \
+                  the load balancer reacts at its normal speed.",
         settings: &LOAD_BALANCER_LAG_SETTINGS,
         sources: &[
             "Elastic Load Balancing user guide, target health and deregistration",
@@ -137,18 +142,20 @@ pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
     aim: Aim::Cluster,
     lasting: Some(Lasting {
         default: Span::mins(30),
-        source: "rollproof estimate: the length of a cloud provider incident, not of a single target's failure",
+        source: "rollproof's estimate of how long a load balancer lags: the length of a cloud provider incident, not \
+                 of a single target's failure",
     }),
     strike: load_balancer_lag,
 };
 
 static LOAD_BALANCER_LAG_SETTINGS: [Setting; 1] = [Setting {
     key: "by",
-    about: "Extra delay before the load balancer acts on a change.",
+    about: "Extra delay before the API load balancer acts on a health check result or a target registration change.",
     kind: Kind::Duration { min: Span::secs(1), max: Span::mins(60) },
     default: "\"2m\"",
     unit: "",
-    source: "rollproof estimate: about the boot time of a control-plane node",
+    source: "rollproof's estimate of a lagging load balancer's extra delay: about the boot time of a control-plane \
+             node",
 }];
 
 fn load_balancer_lag(values: &Values, victim: Victim) -> Option<Strike> {
@@ -164,9 +171,9 @@ pub(super) static API_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-cut",
         about: "A network partition makes the Kubernetes API unavailable to all clients at once.",
-        details: "Either clients of the load balancer cannot reach the API servers, or the API servers cannot reach \
-                  etcd. During the fault no pods are scheduled and no endpoints are updated. The fault ends when \
-                  connectivity is restored.",
+        details: "A network partition cuts off the Kubernetes API: either clients of the load balancer cannot reach \
+                  the API servers, or the API servers cannot reach etcd. During the fault no pods are scheduled and \
+                  no endpoints are updated. The fault ends when connectivity is restored.",
         settings: &[Setting {
             key: "from_etcd",
             about: "If true, the API servers cannot reach etcd. If false, clients of the load balancer cannot reach \
@@ -174,7 +181,8 @@ pub(super) static API_CUT: FaultEntry = FaultEntry {
             kind: Kind::Bool,
             default: "false",
             unit: "",
-            source: "rollproof estimate: load balancer outages are more common than losing the connection to etcd",
+            source: "rollproof's choice: by default the partition cuts off the load balancer, because that is \
+                     estimated to be more common than losing the connection to etcd",
         }],
         sources: &["kubernetes issue 121793", "kubernetes PR 126287"],
     },
@@ -182,7 +190,8 @@ pub(super) static API_CUT: FaultEntry = FaultEntry {
     aim: Aim::Api,
     lasting: Some(Lasting {
         default: Span::secs(30),
-        source: "rollproof estimate: shorter than the node monitor grace period",
+        source: "rollproof's estimate of how long the Kubernetes API is cut off: shorter than the node monitor grace \
+             period",
     }),
     strike: api_cut,
 };

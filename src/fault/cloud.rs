@@ -12,9 +12,9 @@ pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "quota-refused",
         about: "The cloud account's quota is exhausted: no node group can launch an instance.",
-        details: "Running instances are not affected. Every launch is refused, and each node group retries after its \
-                  back-off. The fault ends when the quota is raised. To simulate a quota that is too low from the \
-                  start, set `cluster.cloud.quota`.",
+        details: "While the cloud quota is exhausted, every instance launch is refused, and each node group retries \
+                  after its back-off. Running instances are not affected. The fault ends when the quota is raised. To \
+                  simulate a quota that is too low from the start, set `cluster.cloud.quota`.",
         settings: &[],
         sources: &[
             "Amazon EC2 Auto Scaling, Troubleshoot: instance launch failure (InstanceLimitExceeded)",
@@ -25,7 +25,8 @@ pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
     aim: Aim::Account,
     lasting: Some(Lasting {
         default: Span::mins(60),
-        source: "rollproof estimate: quota increases take hours, or one hour if an operator follows up",
+        source: "rollproof's estimate of how long a cloud quota stays exhausted: quota increases take hours, or one \
+                 hour if an operator follows up",
     }),
     strike: quota_refused,
 };
@@ -43,9 +44,10 @@ pub(super) static ZONE_CAPACITY: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-capacity",
         about: "A zone is out of capacity: instance launches there fail (InsufficientInstanceCapacity).",
-        details: "Running instances are not affected. A node group with `node_pool.group.zone_fallback` launches in \
-                  the zone where it has the fewest instances; other node groups retry. Control-plane nodes cannot move \
-                  to another zone, because their etcd volumes are zonal.",
+        details: "While a zone is out of capacity, launches there fail, but running instances are not affected. A node \
+             group with `node_pool.group.zone_fallback` launches in the zone where it has the fewest instances; \
+             other node groups retry. Control-plane nodes cannot move to another zone, because their etcd volumes \
+             are zonal.",
         settings: &[],
         sources: &[
             "Amazon EC2 Auto Scaling, Troubleshoot: instance launch failure (InsufficientInstanceCapacity)",
@@ -55,7 +57,10 @@ pub(super) static ZONE_CAPACITY: FaultEntry = FaultEntry {
     },
     set: FaultSet::Correlated,
     aim: Aim::Zone,
-    lasting: Some(Lasting { default: Span::mins(40), source: "Ministry of Justice, 2020-08-07: about 40 minutes" }),
+    lasting: Some(Lasting {
+        default: Span::mins(40),
+        source: "Ministry of Justice incident, 2020-08-07: a zone was out of capacity for about 40 minutes",
+    }),
     strike: zone_capacity,
 };
 
@@ -72,8 +77,9 @@ pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "provisioning-failure",
         about: "New instances of a node group fail to start, and the group retries with increasing back-off.",
-        details: "The cloud provider accepts the launch, but the instance terminates immediately, for example because \
-                  of an internal error or an unusable volume or key. Each attempt takes as long as a normal launch.",
+        details: "In a provisioning failure, the cloud provider accepts an instance launch, but the instance \
+                  terminates immediately, for example because of an internal error or an unusable volume or key. Each \
+                  attempt takes as long as a normal launch.",
         settings: &[],
         sources: &["Amazon EC2 Auto Scaling, Troubleshoot: instance launch failure (Client.InternalError, \
                     Server.InternalError)"],
@@ -82,7 +88,8 @@ pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
     aim: Aim::Group,
     lasting: Some(Lasting {
         default: Span::mins(15),
-        source: "rollproof estimate: the time that EKS and Karpenter allow a node to register",
+        source: "rollproof's estimate of how long provisioning keeps failing: the time that EKS and Karpenter allow a \
+             node to register",
     }),
     strike: provisioning_failure,
 };
@@ -101,10 +108,11 @@ pub(super) static BAD_IMAGE: FaultEntry = FaultEntry {
         name: "bad-image",
         about: "New instances of a node group never become Ready nodes: wrong image, bootstrap token or network \
                 add-on.",
-        details: "Depending on `effect`, the instance does not boot, the API server rejects its kubelet, or its node \
-                  registers and stays NotReady. The node group considers an instance healthy once it has booted, so a \
-                  tool that waits for the node waits indefinitely. When the fault ends, the launch template is fixed, \
-                  but instances launched during the fault stay broken until they are replaced.",
+        details: "A bad launch template breaks every new instance. Depending on `effect`, the instance does not boot, \
+                  the API server rejects its kubelet, or its node registers and stays NotReady. The node group \
+                  considers an instance healthy once it has booted, so a tool that waits for the node waits \
+                  indefinitely. When the fault ends, the launch template is fixed, but instances launched during the \
+                  fault stay broken until they are replaced.",
         settings: &BAD_IMAGE_SETTINGS,
         sources: &[
             "EKS user guide, troubleshooting: nodes fail to join the cluster",
@@ -116,7 +124,8 @@ pub(super) static BAD_IMAGE: FaultEntry = FaultEntry {
     aim: Aim::Group,
     lasting: Some(Lasting {
         default: Span::mins(60),
-        source: "rollproof estimate: time for an operator to find the cause and fix the launch template",
+        source: "rollproof's estimate of how long a launch template stays broken: the time for an operator to find the \
+             cause and fix it",
     }),
     strike: bad_image,
 };
@@ -128,7 +137,8 @@ static BAD_IMAGE_SETTINGS: [Setting; 1] = [Setting {
     kind: Kind::Choice(&["never-registers", "never-boots", "never-ready"]),
     default: "\"never-registers\"",
     unit: "",
-    source: "rollproof estimate: the most common cause is a wrong bootstrap token or API endpoint",
+    source: "rollproof's estimate of how a broken instance usually fails: it never registers, because of a wrong \
+         bootstrap token or API endpoint",
 }];
 
 fn bad_image(values: &Values, victim: Victim) -> Option<Strike> {
@@ -149,9 +159,10 @@ pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-outage",
         about: "A whole zone loses power: all of its nodes stop responding at once.",
-        details: "Control-plane nodes and node pools are distributed round-robin over their `zones`: the first node is \
-                  in zone-1, the second in zone-2, and so on. Only existing instances are affected; an instance \
-                  launched in the zone during the outage boots normally. The fault ends when power is restored.",
+        details: "A zone outage powers off every node in one zone. Control-plane nodes and node pools are distributed \
+             round-robin over their `zones`: the first node is in zone-1, the second in zone-2, and so on. Only \
+             existing instances are affected; an instance launched in the zone during the outage boots normally. The \
+             fault ends when power is restored.",
         settings: &[],
         sources: &[
             "Kubernetes documentation, \"Running in multiple zones\"",
@@ -162,8 +173,8 @@ pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
     aim: Aim::Zone,
     lasting: Some(Lasting {
         default: Span::mins(30),
-        source: "rollproof estimate: longer than any controller waits for a lost node; publicly reported zone outages \
-                 lasted hours",
+        source: "rollproof's estimate of how long a zone outage lasts: longer than any controller waits for a lost \
+                 node; publicly reported zone outages lasted hours",
     }),
     strike: zone_outage,
 };
@@ -178,10 +189,11 @@ pub(super) static ZONE_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-cut",
         about: "A network partition isolates all nodes in a zone; their pods keep running.",
-        details: "To the rest of the cluster this looks like a zone outage, but the pods are available again as soon \
-                  as the network recovers. Nodes in the zone cannot reach each other either, so requests from clients \
-                  inside the zone also fail. Only existing instances are affected; an instance launched in the zone \
-                  during the fault has a working network. The fault ends when connectivity is restored.",
+        details: "To the rest of the cluster, a network partition of a zone looks like a zone outage, but the pods are \
+             available again as soon as the network recovers. Nodes in the zone cannot reach each other either, so \
+             requests from clients inside the zone also fail. Only existing instances are affected; an instance \
+             launched in the zone during the fault has a working network. The fault ends when connectivity is \
+             restored.",
         settings: &[],
         sources: &[
             "Kubernetes documentation, \"Running in multiple zones\"",
@@ -192,8 +204,8 @@ pub(super) static ZONE_CUT: FaultEntry = FaultEntry {
     aim: Aim::Zone,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof estimate: longer than the node monitor grace period, but over before pod evictions begin (5 \
-                 min)",
+        source: "rollproof's estimate of how long a zone stays partitioned: longer than the node monitor grace period, \
+             but over before pod evictions begin (5 min)",
     }),
     strike: zone_cut,
 };

@@ -12,9 +12,9 @@ pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "controller-manager-crash",
         about: "A kube-controller-manager process crashes and is restarted.",
-        details: "If it was the leader, endpoints, PodDisruptionBudgets and replicas are not reconciled until its \
-                  lease has expired (15 s) and a new leader has synced its caches. The restarted process has a new \
-                  identity and waits for the lease like any other candidate.",
+        details: "If the crashed kube-controller-manager was the leader, endpoints, PodDisruptionBudgets and replicas \
+                  are not reconciled until its lease has expired (15 s) and a new leader has synced its caches. The \
+                  restarted process has a new identity and waits for the lease like any other candidate.",
         settings: &SIGNAL,
         sources: &[
             "client-go tools/leaderelection/leaderelection.go",
@@ -40,9 +40,9 @@ pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "scheduler-crash",
         about: "A kube-scheduler process crashes and is restarted.",
-        details: "If it was the leader, no pods are scheduled until its lease has expired (15 s) and a new leader \
-                  takes over. From Kubernetes 1.22, a scheduler that receives SIGTERM releases its lease before it \
-                  exits.",
+        details: "If the crashed kube-scheduler was the leader, no pods are scheduled until its lease has expired (15 \
+                  s) and a new leader takes over. From Kubernetes 1.22, a scheduler that receives SIGTERM releases \
+                  its lease before it exits.",
         settings: &SIGNAL,
         sources: &["client-go tools/leaderelection/leaderelection.go", "kubernetes PR 100305"],
     },
@@ -65,11 +65,12 @@ pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "clock-drift",
         about: "A control-plane node's clock runs too fast or too slow, which disturbs leader election.",
-        details: "Affects kube-controller-manager and kube-scheduler. Each candidate measures lease expiry on its own \
-                  clock, so a constant offset between clocks is harmless but a different clock rate is not. A leader \
-                  with a slow clock keeps acting after another candidate has acquired the lease, so there are two \
-                  leaders. A follower with a fast clock takes the lease from a leader that could not renew it during a \
-                  brief API outage. When the fault ends, the clock runs at its normal rate.",
+        details: "Clock drift affects the leader election of kube-controller-manager and kube-scheduler. Each \
+                  candidate measures lease expiry on its own clock, so a constant offset between clocks is harmless \
+                  but a different clock rate is not. A leader with a slow clock keeps acting after another candidate \
+                  has acquired the lease, so there are two leaders. A follower with a fast clock takes the lease from \
+                  a leader that could not renew it during a brief API outage. When the fault ends, the clock runs at \
+                  its normal rate.",
         settings: &CLOCK_DRIFT_SETTINGS,
         sources: &["client-go tools/leaderelection/leaderelection.go (clock skew rate)"],
     },
@@ -77,19 +78,19 @@ pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(60),
-        source: "rollproof estimate: time until an operator checks the clocks",
+        source: "rollproof's estimate of how long a clock drifts: the time until an operator checks the clocks",
     }),
     strike: clock_drift,
 };
 
 static CLOCK_DRIFT_SETTINGS: [Setting; 1] = [Setting {
     key: "pace",
-    about: "Clock rate as a percentage of real time: 50 is half speed, 200 is double speed.",
+    about: "Rate of the node's drifting clock, as a percentage of real time: 50 is half speed, 200 is double speed.",
     kind: Kind::Count { min: 1, max: 10_000 },
     default: "50",
     unit: "percent",
-    source: "rollproof estimate: slower than leader election tolerates with a 15 s lease duration and a 10 s renew \
-             deadline",
+    source: "rollproof's estimate of a drifting clock's rate: slower than leader election tolerates with a 15 s lease \
+         duration and a 10 s renew deadline",
 }];
 
 fn clock_drift(values: &Values, victim: Victim) -> Option<Strike> {

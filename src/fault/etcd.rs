@@ -14,9 +14,9 @@ pub(super) static MEMBER_STOP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-member-stop",
         about: "An etcd member stops, keeps its data, and later restarts as the same member.",
-        details: "On SIGTERM, a leader transfers leadership after its client streams have closed, up to 7 s later. On \
-                  SIGKILL, the other members elect a new leader after the election timeout. The fault ends when the \
-                  process starts again.",
+        details: "An etcd member is stopped with a signal. On SIGTERM, a leader transfers leadership after its client \
+             streams have closed, up to 7 s later. On SIGKILL, the other members elect a new leader after the \
+             election timeout. The fault ends when the process starts again.",
         settings: &SIGNAL,
         sources: &["etcd server/embed/etcd.go (Close)", "etcd raft/raft.go"],
     },
@@ -24,8 +24,8 @@ pub(super) static MEMBER_STOP: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::secs(30),
-        source: "rollproof estimate: several election timeouts, but well below the 80 s after which the liveness probe \
-                 restarts the API server",
+        source: "rollproof's estimate of how long a stopped etcd member stays down: several election timeouts, but \
+                 well below the 80 s after which the liveness probe restarts the API server",
     }),
     strike: member_stop,
 };
@@ -39,10 +39,10 @@ pub(super) static PEER_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-peer-cut",
         about: "A network partition separates one etcd member from its peers; other traffic to its node still works.",
-        details: "If the member was the leader, the others elect a new one. The API server on the same node keeps \
-                  running and receiving requests, but cannot serve them because its etcd member has no quorum. A load \
-                  balancer that only checks TCP connections keeps that API server in rotation. The fault ends when \
-                  connectivity is restored.",
+        details: "If the etcd member that is cut off from its peers was the leader, the others elect a new one. The \
+                  API server on the same node keeps running and receiving requests, but cannot serve them because its \
+                  etcd member has no quorum. A load balancer that only checks TCP connections keeps that API server \
+                  in rotation. The fault ends when connectivity is restored.",
         settings: &[],
         sources: &["etcd documentation, \"Failure modes\": network partition", "arXiv 1901.04946 (gray failure)"],
     },
@@ -50,7 +50,8 @@ pub(super) static PEER_CUT: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(2),
-        source: "rollproof estimate: longer than a leader election, shorter than an operator's response time",
+        source: "rollproof's estimate of how long an etcd member is cut off from its peers: longer than a leader \
+             election, shorter than an operator's response time",
     }),
     strike: peer_cut,
 };
@@ -68,11 +69,11 @@ pub(super) static LEADER_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-leader-cut",
         about: "An etcd member and the etcd leader cannot reach each other, but both reach all other members.",
-        details: "If the target is the leader, it is cut off from the next follower. The cut-off member serves no \
-                  requests and starts elections. With pre-vote (etcd 3.5) the other members reject these, and nothing \
-                  else happens. In earlier versions each election raises the member's term, so the leader steps down \
-                  when connectivity returns, which causes a second, cluster-wide outage. The fault ends when \
-                  connectivity is restored.",
+        details: "A partial network partition separates one etcd member from the leader only. If the target is the \
+             leader, it is cut off from the next follower. The cut-off member serves no requests and starts \
+             elections. With pre-vote (etcd 3.5) the other members reject these, and nothing else happens. In \
+             earlier versions each election raises the member's term, so the leader steps down when connectivity \
+             returns, which causes a second, cluster-wide outage. The fault ends when connectivity is restored.",
         settings: &[],
         sources: &[
             "Cloudflare, \"A Byzantine failure in the real world\", 2020",
@@ -83,7 +84,8 @@ pub(super) static LEADER_CUT: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(2),
-        source: "rollproof estimate: longer than a leader election, shorter than an operator's response time",
+        source: "rollproof's estimate of how long an etcd member is cut off from the leader: longer than a leader \
+             election, shorter than an operator's response time",
     }),
     strike: leader_cut,
 };
@@ -101,11 +103,11 @@ pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-slow-disk",
         about: "An etcd member's disk is slow: every write takes at least the time set in `fsync`.",
-        details: "A slow follower has no effect, because the quorum does not wait for it. A slow leader delays every \
-                  API write, because it passes on a commit only after the entry is on its own disk. The maximum \
-                  `fsync` is below the 1 s election timeout, so heartbeats are late but trigger no election. Longer \
-                  disk stalls that cause a leader change are not simulated. When the fault ends, disk latency returns \
-                  to normal.",
+        details: "A slow disk on an etcd follower has no effect, because the quorum does not wait for it. A slow \
+                  leader delays every API write, because it passes on a commit only after the entry is on its own \
+                  disk. The maximum `fsync` is below the 1 s election timeout, so heartbeats are late but trigger no \
+                  election. Longer disk stalls that cause a leader change are not simulated. When the fault ends, \
+                  disk latency returns to normal.",
         settings: &SLOW_DISK_SETTINGS,
         sources: &[
             "etcd server/etcdserver/raft.go (start)",
@@ -116,14 +118,15 @@ pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof estimate: time until a noisy neighbor stops or the disk's burst credits recover",
+        source: "rollproof's estimate of how long etcd's disk stays slow: the time until a noisy neighbor stops or the \
+             disk's burst credits recover",
     }),
     strike: slow_disk,
 };
 
 static SLOW_DISK_SETTINGS: [Setting; 1] = [Setting {
     key: "fsync",
-    about: "Minimum latency of each disk write.",
+    about: "Minimum latency of each write to the etcd member's slow disk.",
     kind: Kind::Duration { min: Span::millis(10), max: Span::millis(900) },
     default: "\"500ms\"",
     unit: "",
@@ -144,10 +147,10 @@ pub(super) static CORRUPT_DATA: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-corrupt-data",
         about: "An etcd member's data is corrupted: after its next restart, it stays down until the data is restored.",
-        details: "The corruption goes unnoticed until the process or its node restarts. After that, etcd has one \
-                  member fewer than the upgrade plan expects. A disk that is reattached to a replacement instance \
-                  (kOps) is still corrupt; a member that is removed and added again starts with clean data. The fault \
-                  ends when the data is restored from the other members.",
+        details: "Corruption of an etcd member's data goes unnoticed until the process or its node restarts. After \
+                  that, etcd has one member fewer than the upgrade plan expects. A disk that is reattached to a \
+                  replacement instance (kOps) is still corrupt; a member that is removed and added again starts with \
+                  clean data. The fault ends when the data is restored from the other members.",
         settings: &[],
         sources: &["etcd documentation, \"Data corruption\"", "etcd server/storage/wal (ErrCRCMismatch)"],
     },
@@ -155,8 +158,8 @@ pub(super) static CORRUPT_DATA: FaultEntry = FaultEntry {
     aim: Aim::Master,
     lasting: Some(Lasting {
         default: Span::mins(30),
-        source: "rollproof estimate: time for an operator to remove the member and add it again with data from its \
-                 peers",
+        source: "rollproof's estimate of how long a corrupt etcd member stays down: the time for an operator to remove \
+             it and add it again with data from its peers",
     }),
     strike: corrupt_data,
 };
@@ -174,11 +177,12 @@ pub(super) static NO_SPACE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-no-space",
         about: "etcd exceeds its storage quota (NOSPACE alarm) and rejects all writes except deletions.",
-        details: "API servers stay ready and serve reads, but every write except the final deletion of a Pod or Node \
-                  fails with HTTP 500. Lease renewals are writes too: kube-controller-manager and kube-scheduler lose \
-                  leadership, and kubelets cannot renew their node leases. No pods are scheduled and no endpoints are \
-                  updated. The fault ends when the alarm is disarmed. Nodes whose last heartbeat is older than the \
-                  node monitor grace period may then be marked NotReady until their next renewal.",
+        details: "While etcd is over its storage quota, API servers stay ready and serve reads, but every write except \
+             the final deletion of a Pod or Node fails with HTTP 500. Lease renewals are writes too: \
+             kube-controller-manager and kube-scheduler lose leadership, and kubelets cannot renew their node \
+             leases. No pods are scheduled and no endpoints are updated. The fault ends when the alarm is disarmed. \
+             Nodes whose last heartbeat is older than the node monitor grace period may then be marked NotReady \
+             until their next renewal.",
         settings: &[],
         sources: &[
             "etcd documentation, \"Maintenance\": space quota",
@@ -189,7 +193,8 @@ pub(super) static NO_SPACE: FaultEntry = FaultEntry {
     aim: Aim::Cluster,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof estimate: time for an operator to compact and defragment etcd and disarm the alarm",
+        source: "rollproof's estimate of how long etcd's NOSPACE alarm lasts: the time for an operator to compact and \
+             defragment etcd and disarm the alarm",
     }),
     strike: no_space,
 };
@@ -207,9 +212,10 @@ pub(super) static DATA_LOSS: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-data-loss",
         about: "All etcd members lose their data, and the cluster must be restored from the latest snapshot.",
-        details: "All members stop and cannot start. After `lasting`, an operator restores the latest snapshot that \
-                  the upgrade plan took (step `etcd-snapshot`), which takes another two minutes. Everything written \
-                  after the snapshot is lost. Without a snapshot, the cluster never recovers.",
+        details: "When etcd loses its data, all members stop and cannot start. After `lasting`, an operator restores \
+                  the latest snapshot that the upgrade plan took (step `etcd-snapshot`), which takes another two \
+                  minutes. Everything written after the snapshot is lost. Without a snapshot, the cluster never \
+                  recovers.",
         settings: &[],
         sources: &["etcd op-guide/recovery", "Kubernetes documentation, Operating etcd clusters"],
     },
@@ -217,7 +223,8 @@ pub(super) static DATA_LOSS: FaultEntry = FaultEntry {
     aim: Aim::Api,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof estimate: time for an operator to notice, decide to restore, and find the snapshot",
+        source: "rollproof's estimate of the delay before etcd is restored: the time for an operator to notice the \
+                 data loss, decide to restore, and find the snapshot",
     }),
     strike: data_loss,
 };

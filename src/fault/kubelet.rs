@@ -12,7 +12,7 @@ pub(super) static KUBELET_RESTART: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "kubelet-restart",
         about: "A kubelet restarts; the containers on its node keep running.",
-        details: "The restarted kubelet has lost all probe results, so pods with a readiness probe become not Ready \
+        details: "A restarted kubelet has lost all probe results, so pods with a readiness probe become not Ready \
                   until the probe passes again. The node recovers on its own.",
         settings: &[],
         sources: &["kubernetes pkg/kubelet/prober/prober_manager.go", "kubernetes issues 78733, 100277"],
@@ -33,9 +33,10 @@ pub(super) static KUBELET_START_FAILURE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "kubelet-start-failure",
         about: "A node's kubelet exits and fails on every restart.",
-        details: "Typical causes are a removed flag, an expired certificate or an invalid configuration. Containers \
-                  keep running unsupervised and node heartbeats stop. An instance that boots during the fault does not \
-                  register. systemd retries every 10 s; the fault ends with the first successful start.",
+        details: "A kubelet that fails on every start typically has a removed flag, an expired certificate or an \
+                  invalid configuration. Containers keep running unsupervised and node heartbeats stop. An instance \
+                  that boots during the fault does not register. systemd retries every 10 s; the fault ends with the \
+                  first successful start.",
         settings: &[],
         sources: &[
             "kubernetes/release cmd/krel/templates/latest/kubelet/kubelet.service: Restart=always, RestartSec=10",
@@ -47,7 +48,8 @@ pub(super) static KUBELET_START_FAILURE: FaultEntry = FaultEntry {
     aim: Aim::Node,
     lasting: Some(Lasting {
         default: Span::mins(20),
-        source: "rollproof estimate: time for an operator to read the kubelet's log and fix its configuration",
+        source: "rollproof's estimate of how long a kubelet keeps failing: the time for an operator to read its log \
+                 and fix its configuration",
     }),
     strike: kubelet_start_failure,
 };
@@ -62,8 +64,8 @@ pub(super) static KUBE_PROXY_RESTART: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "kube-proxy-restart",
         about: "A kube-proxy restarts; its existing rules stay in the kernel.",
-        details: "The node's Service rules do not reflect endpoint changes until kube-proxy completes its first sync. \
-                  The node recovers on its own.",
+        details: "After kube-proxy restarts, the node's Service rules do not reflect endpoint changes until it \
+                  completes its first sync. The node recovers on its own.",
         settings: &[],
         sources: &["kubernetes pkg/proxy/iptables/proxier.go"],
     },

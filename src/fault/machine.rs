@@ -12,8 +12,9 @@ pub(super) static NODE_POWER_OFF: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-power-off",
         about: "A node loses power: everything on it stops responding, and connections are not closed.",
-        details: "Peers detect the failure through their own timeouts, and the control plane through missed \
-                  heartbeats. When the fault ends, power is restored, the node boots and its kubelet starts.",
+        details: "When a node loses power, peers detect the failure through their own timeouts, and the control plane \
+             through missed heartbeats. When the fault ends, power is restored, the node boots and its kubelet \
+             starts.",
         settings: &[],
         sources: &[
             "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go",
@@ -24,8 +25,8 @@ pub(super) static NODE_POWER_OFF: FaultEntry = FaultEntry {
     aim: Aim::Node,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof estimate: long enough for the node to become NotReady, but over before the default \
-                 toleration expires and its pods are evicted",
+        source: "rollproof's estimate of how long a node stays without power: long enough for the node to become \
+             NotReady, but over before the default toleration expires and its pods are evicted",
     }),
     strike: node_power_off,
 };
@@ -40,8 +41,8 @@ pub(super) static NODE_LINK_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-link-cut",
         about: "A node loses network connectivity; its pods keep running.",
-        details: "To the cluster the node looks dead, but its pods keep running and are available again as soon as the \
-                  network recovers. The fault ends when connectivity is restored.",
+        details: "A node without network connectivity looks dead to the cluster, but its pods keep running and are \
+             available again as soon as the network recovers. The fault ends when connectivity is restored.",
         settings: &[],
         sources: &["kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go"],
     },
@@ -49,7 +50,8 @@ pub(super) static NODE_LINK_CUT: FaultEntry = FaultEntry {
     aim: Aim::Node,
     lasting: Some(Lasting {
         default: Span::mins(2),
-        source: "rollproof estimate: longer than the node monitor grace period (40 s; 50 s from Kubernetes 1.32)",
+        source: "rollproof's estimate of how long a node stays disconnected: longer than the node monitor grace period \
+             (40 s; 50 s from Kubernetes 1.32)",
     }),
     strike: node_link_cut,
 };
@@ -64,10 +66,10 @@ pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-flapping",
         about: "A node's network link goes down and up repeatedly, so the node flaps between Ready and NotReady.",
-        details: "Its pods keep running but are unreachable while the link is down. If `down` exceeds the node monitor \
-                  grace period, the node's Ready condition flaps too, and its pods are removed from their endpoints \
-                  and added back. With a shorter `down`, requests fail but the node stays Ready. When the fault ends, \
-                  the link stays up.",
+        details: "While a node's network link flaps, its pods keep running but are unreachable while the link is \
+                  down. If `down` exceeds the node monitor grace period, the node's Ready condition flaps too, and \
+                  its pods are removed from their endpoints and added back. With a shorter `down`, requests fail but \
+                  the node stays Ready. When the fault ends, the link stays up.",
         settings: &NODE_FLAPPING_SETTINGS,
         sources: &[
             "kubernetes pkg/controller/nodelifecycle/node_lifecycle_controller.go",
@@ -78,7 +80,8 @@ pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
     aim: Aim::Node,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof estimate: several cycles at the default `down` and `up` times",
+        source: "rollproof's estimate of how long a node's network link flaps: several cycles at the default `down` \
+                 and `up` times",
     }),
     strike: node_flapping,
 };
@@ -86,19 +89,21 @@ pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
 static NODE_FLAPPING_SETTINGS: [Setting; 2] = [
     Setting {
         key: "down",
-        about: "How long the network link stays down in each cycle.",
+        about: "How long the node's flapping network link stays down in each cycle.",
         kind: TURN,
         default: "\"60s\"",
         unit: "",
-        source: "rollproof estimate: longer than the node monitor grace period (40 s; 50 s from Kubernetes 1.32)",
+        source: "rollproof's estimate of how long a flapping link stays down: longer than the node monitor grace \
+                 period (40 s; 50 s from Kubernetes 1.32)",
     },
     Setting {
         key: "up",
-        about: "How long the network link stays up in each cycle.",
+        about: "How long the node's flapping network link stays up in each cycle.",
         kind: TURN,
         default: "\"60s\"",
         unit: "",
-        source: "rollproof estimate: long enough for the node to become Ready again",
+        source: "rollproof's estimate of how long a flapping link stays up: long enough for the node to become Ready \
+                 again",
     },
 ];
 const TURN: Kind = Kind::Duration { min: Span::secs(1), max: Span::mins(60) };
@@ -117,10 +122,10 @@ pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "slow-node",
         about: "A node is starved of CPU and disk I/O: its pods start, stop and respond slowly.",
-        details: "Kubelet and container runtime operations that begin during the fault (creating a sandbox, starting \
-                  or removing a container) take `factor` times as long. Image pulls depend on the network and are not \
-                  affected. Requests to the node's pods take twice as long, as they do during warm-up. Heartbeats \
-                  arrive on time, so the node stays Ready.",
+        details: "On a node that is starved of CPU and disk I/O, kubelet and container runtime operations that begin \
+             during the fault (creating a sandbox, starting or removing a container) take `factor` times as long. \
+             Image pulls depend on the network and are not affected. Requests to the node's pods take twice as long, \
+             as they do during warm-up. Heartbeats arrive on time, so the node stays Ready.",
         settings: &SLOW_NODE_SETTINGS,
         sources: &[
             "arXiv 1901.04946 (gray failure)",
@@ -129,7 +134,10 @@ pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
     },
     set: FaultSet::Independent,
     aim: Aim::Node,
-    lasting: Some(Lasting { default: Span::mins(10), source: "rollproof estimate: longer than a node drain" }),
+    lasting: Some(Lasting {
+        default: Span::mins(10),
+        source: "rollproof's estimate of how long a node stays slow: longer than a node drain",
+    }),
     strike: slow_node,
 };
 
@@ -139,7 +147,8 @@ static SLOW_NODE_SETTINGS: [Setting; 1] = [Setting {
     kind: Kind::Count { min: 2, max: 100 },
     default: "4",
     unit: "times",
-    source: "rollproof estimate: milder than a disk that has run out of burst credits (gp2: 100 instead of 3,000 IOPS)",
+    source: "rollproof's estimate of a slow node's slowdown factor: milder than a disk that has run out of burst \
+             credits (gp2: 100 instead of 3,000 IOPS)",
 }];
 
 fn slow_node(values: &Values, victim: Victim) -> Option<Strike> {
@@ -156,9 +165,9 @@ pub(super) static REBOOT_NEVER_RETURNS: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "reboot-never-returns",
         about: "A node hangs while booting: during the current boot or, if it is running, at its next reboot.",
-        details: "Typical causes are a pending file system check, a kernel that fails to load, or a console prompt. A \
-                  running node is not affected until it is rebooted. When the fault ends, the node is power-cycled and \
-                  boots normally. Replacing the node also ends the problem.",
+        details: "A node that hangs while booting is typically stuck on a pending file system check, a kernel that \
+                  fails to load, or a console prompt. A running node is not affected until it is rebooted. When the \
+                  fault ends, the node is power-cycled and boots normally. Replacing the node also ends the problem.",
         settings: &[],
         sources: &[
             "kubereboot/kured issues: a node that does not return from a reboot keeps the lock",
@@ -169,7 +178,8 @@ pub(super) static REBOOT_NEVER_RETURNS: FaultEntry = FaultEntry {
     aim: Aim::Node,
     lasting: Some(Lasting {
         default: Span::mins(30),
-        source: "rollproof estimate: time for an operator to be paged, investigate and power-cycle the node",
+        source: "rollproof's estimate of how long a node hangs while booting: the time for an operator to be paged, \
+             investigate and power-cycle it",
     }),
     strike: reboot_never_returns,
 };
@@ -187,9 +197,10 @@ pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "volume-stuck",
         about: "Detaching volumes from a node hangs, so the pods that use them cannot start on another node.",
-        details: "The replacement pod stays in ContainerCreating, which can also block the next pod of a StatefulSet \
-                  and evictions under a PodDisruptionBudget. The attach-detach controller retries with exponential \
-                  back-off of up to 2 min 2 s. After the fault ends, each volume detaches at the next retry.",
+        details: "While a volume cannot detach from its node, the replacement pod stays in ContainerCreating, which \
+                  can also block the next pod of a StatefulSet and evictions under a PodDisruptionBudget. The \
+                  attach-detach controller retries with exponential back-off of up to 2 min 2 s. After the fault \
+                  ends, each volume detaches at the next retry.",
         settings: &[],
         sources: &[
             "kubernetes pkg/controller/volume/attachdetach/reconciler/reconciler.go",
@@ -200,7 +211,8 @@ pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
     aim: Aim::VolumeHost,
     lasting: Some(Lasting {
         default: Span::mins(20),
-        source: "rollproof estimate: time for an operator to force-detach the volumes at the cloud provider",
+        source: "rollproof's estimate of how long volumes stay stuck: the time for an operator to force-detach them at \
+             the cloud provider",
     }),
     strike: volume_stuck,
 };

@@ -13,8 +13,8 @@ pub(super) static POD_DELETE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "pod-delete",
         about: "A pod is deleted directly, which bypasses PodDisruptionBudgets.",
-        details: "Equivalent to `kubectl delete pod`: the pod gets its termination grace period, and its ReplicaSet \
-                  creates a replacement. The workload recovers on its own.",
+        details: "Deleting a pod directly is equivalent to `kubectl delete pod`: the pod gets its termination grace \
+             period, and its ReplicaSet creates a replacement. The workload recovers on its own.",
         settings: &[],
         sources: &["kubernetes pkg/registry/core/pod/strategy.go"],
     },
@@ -34,9 +34,9 @@ pub(super) static POD_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "pod-crash",
         about: "A pod's container crashes, and the kubelet restarts it.",
-        details: "The process exits immediately and its connections close. The kubelet restarts the container \
-                  immediately after the first crash, and with a back-off of 10 s, 20 s, 40 s and so on after further \
-                  crashes. The pod recovers on its own.",
+        details: "When a container crashes, its process exits immediately and its connections close. The kubelet \
+                  restarts the container immediately after the first crash, and with a back-off of 10 s, 20 s, 40 s \
+                  and so on after further crashes. The pod recovers on its own.",
         settings: &[],
         sources: &["kubernetes pkg/kubelet/kuberuntime/kuberuntime_manager.go (doBackOff)"],
     },
@@ -56,11 +56,11 @@ pub(super) static MEMORY_KILL: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "memory-kill",
         about: "A pod's container leaks memory and is OOMKilled after every start until the leak is fixed.",
-        details: "The kernel kills the process immediately, without a preStop hook or SIGTERM, and its connections \
-                  close. The kubelet restarts it immediately the first time, then after 10 s, 20 s, 40 s and so on \
-                  (CrashLoopBackOff). After each start, the container runs out of memory again in the time set in \
-                  `fills`. When the fault ends, the leak is fixed, but a container in back-off still waits for its \
-                  next restart.",
+        details: "When a container runs out of memory, the kernel kills its process immediately, without a preStop \
+                  hook or SIGTERM, and its connections close. The kubelet restarts it immediately the first time, \
+                  then after 10 s, 20 s, 40 s and so on (CrashLoopBackOff). After each start, the container runs out \
+                  of memory again in the time set in `fills`. When the fault ends, the leak is fixed, but a container \
+                  in back-off still waits for its next restart.",
         settings: &MEMORY_KILL_SETTINGS,
         sources: &[
             "Kubernetes documentation, \"Assign Memory Resources to Containers and Pods\"",
@@ -71,7 +71,8 @@ pub(super) static MEMORY_KILL: FaultEntry = FaultEntry {
     aim: Aim::Pod,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof estimate: time for an operator to raise the memory limit or roll back the release",
+        source: "rollproof's estimate of how long a memory leak lasts: the time for an operator to raise the memory \
+             limit or roll back the release",
     }),
     strike: memory_kill,
 };
@@ -82,7 +83,8 @@ static MEMORY_KILL_SETTINGS: [Setting; 1] = [Setting {
     kind: Kind::Duration { min: Span::ZERO, max: Span::mins(60) },
     default: "\"60s\"",
     unit: "",
-    source: "rollproof estimate: longer than container startup, but too short for the restart back-off to reset",
+    source: "rollproof's estimate of the time until a leaking container is OOMKilled: longer than container startup, \
+             but too short for the restart back-off to reset",
 }];
 
 fn memory_kill(values: &Values, victim: Victim) -> Option<Strike> {
@@ -103,9 +105,9 @@ pub(super) static SANDBOX_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "sandbox-crash",
         about: "A pod's sandbox (pause container) dies while the application process keeps running.",
-        details: "The kubelet detects this within a second and marks the pod not Ready. It stops the container with \
-                  the preStop hook and termination grace period, then creates a new sandbox and container for the same \
-                  pod. The pod recovers on its own.",
+        details: "When a pod's sandbox dies, the kubelet detects it within a second and marks the pod not Ready. It \
+                  stops the container with the preStop hook and termination grace period, then creates a new sandbox \
+                  and container for the same pod. The pod recovers on its own.",
         settings: &[],
         sources: &[
             "kubernetes pkg/kubelet/kuberuntime/kuberuntime_manager.go (podSandboxChanged, computePodActions)",
@@ -128,10 +130,11 @@ pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "image-crash-loop",
         about: "Newly started containers of a workload crash repeatedly, as with a bad image or configuration.",
-        details: "Running containers are not affected. Every container that starts during the fault, in a new or an \
-                  existing pod, exits after the time set in `after`. The kubelet restarts it after 10 s, 20 s, 40 s \
-                  and so on, up to 5 min (CrashLoopBackOff). A container that passes its readiness probe first \
-                  receives traffic until it crashes. Containers that start after the fault ends run normally.",
+        details: "A bad image makes new containers crash; running containers are not affected. Every container that \
+             starts during the fault, in a new or an existing pod, exits after the time set in `after`. The kubelet \
+             restarts it after 10 s, 20 s, 40 s and so on, up to 5 min (CrashLoopBackOff). A container that passes \
+             its readiness probe first receives traffic until it crashes. Containers that start after the fault ends \
+             run normally.",
         settings: &IMAGE_CRASH_LOOP_SETTINGS,
         sources: &[
             "Kubernetes documentation, \"Pod Lifecycle\" (CrashLoopBackOff)",
@@ -142,7 +145,8 @@ pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
     aim: Aim::App,
     lasting: Some(Lasting {
         default: Span::mins(15),
-        source: "rollproof estimate: time for an operator to fix the image",
+        source: "rollproof's estimate of how long new containers keep crashing: the time for an operator to fix the \
+                 image",
     }),
     strike: image_crash_loop,
 };
@@ -153,7 +157,8 @@ static IMAGE_CRASH_LOOP_SETTINGS: [Setting; 1] = [Setting {
     kind: Kind::Duration { min: Span::ZERO, max: Span::mins(60) },
     default: "\"300ms\"",
     unit: "",
-    source: "rollproof estimate: a process with an invalid configuration exits before it starts listening",
+    source: "rollproof's estimate of the time until a new container crashes: a process with an invalid configuration \
+         exits before it starts listening",
 }];
 
 fn image_crash_loop(values: &Values, victim: Victim) -> Option<Strike> {
@@ -175,9 +180,10 @@ pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {
         name: "image-never-ready",
         about: "Newly started containers of a workload run but never listen, as with a bad image or a missing \
                 dependency.",
-        details: "Their readiness probes fail, so they receive no traffic, and any rollout or drain that depends on \
-                  them is blocked. A liveness probe restarts them. Containers that are already listening keep serving. \
-                  After the fault ends, the affected containers start listening within their normal startup time.",
+        details: "New containers that never listen fail their readiness probes, so they receive no traffic, and any \
+             rollout or drain that depends on them is blocked. A liveness probe restarts them. Containers that are \
+             already listening keep serving. After the fault ends, the affected containers start listening within \
+             their normal startup time.",
         settings: &[],
         sources: &["Kubernetes documentation, \"Configure Liveness, Readiness and Startup Probes\""],
     },
@@ -185,7 +191,8 @@ pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {
     aim: Aim::App,
     lasting: Some(Lasting {
         default: Span::mins(15),
-        source: "rollproof estimate: time for an operator to restore the missing dependency",
+        source: "rollproof's estimate of how long new containers fail to listen: the time for an operator to restore \
+                 the missing dependency",
     }),
     strike: image_never_ready,
 };

@@ -12,7 +12,7 @@ pub(super) static SIGNAL: [Setting; 1] = [Setting {
     kind: Kind::Choice(&["kill", "term"]),
     default: "\"kill\"",
     unit: "",
-    source: "rollproof estimate: a crash allows no graceful shutdown",
+    source: "rollproof's choice: the default signal is SIGKILL, because a crash allows no graceful shutdown",
 }];
 
 /// The process of the victim stops by the signal that was chosen, and is started as repair.

@@ -13,10 +13,10 @@ pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "webhook-backend-down",
         about: "All pods behind an admission webhook crash at once and keep crashing until the fault ends.",
-        details: "With `failure_policy` Fail, API requests that match the webhook are rejected. With Ignore they are \
-                  admitted, after a delay if the webhook call times out. Each container crashes 300 ms after it \
-                  starts, so no endpoint responds. After the fault ends, the next restart succeeds, but a pod in \
-                  CrashLoopBackOff may wait up to 5 min for it.",
+        details: "While an admission webhook's backend is down, matching API requests are rejected if \
+                  `failure_policy` is Fail. With Ignore they are admitted, after a delay if the webhook call times \
+                  out. Each container crashes 300 ms after it starts, so no endpoint responds. After the fault ends, \
+                  the next restart succeeds, but a pod in CrashLoopBackOff may wait up to 5 min for it.",
         settings: &[],
         sources: &[
             "k8s.io/apiserver pkg/admission/plugin/webhook",
@@ -27,7 +27,8 @@ pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {
     aim: Aim::Webhook,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof estimate: time for an operator to restart the backend or remove the webhook",
+        source: "rollproof's estimate of how long a webhook backend stays down: the time for an operator to restart it \
+             or remove the webhook",
     }),
     strike: webhook_backend_down,
 };
@@ -50,10 +51,11 @@ pub(super) static DNS_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "dns-down",
         about: "Cluster DNS is down: Service names do not resolve.",
-        details: "In-cluster clients resolve a name for each new connection, so those requests fail immediately (loss \
-                  cause `dns`). Established connections keep working, so a keep-alive pool fails only when it opens a \
-                  new connection. External clients use their own resolver and are not affected; neither are requests \
-                  from a proxy tier in front of a workload. The fault ends when DNS recovers.",
+        details: "While cluster DNS is down, in-cluster requests that need a new connection cannot resolve the Service \
+             name and fail immediately (loss cause `dns`). Established connections keep working, so a keep-alive \
+             pool fails only when it opens a new connection. External clients use their own resolver and are not \
+             affected; neither are requests from a proxy tier in front of a workload. The fault ends when DNS \
+             recovers.",
         settings: &[],
         sources: &["Kubernetes documentation, \"DNS for Services and Pods\"", "CoreDNS manual, errors and SERVFAIL"],
     },
@@ -61,7 +63,8 @@ pub(super) static DNS_DOWN: FaultEntry = FaultEntry {
     aim: Aim::Cluster,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof estimate: time for an operator to roll back a bad DNS configuration",
+        source: "rollproof's estimate of how long cluster DNS stays down: the time for an operator to roll back a bad \
+             DNS configuration",
     }),
     strike: dns_down,
 };
@@ -77,10 +80,10 @@ pub(super) static REGISTRY_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "registry-down",
         about: "The image registry is down: every image pull fails (ErrImagePull).",
-        details: "Pods whose image is cached on the node start normally. Pods on new nodes wait while the kubelet \
-                  retries after 10 s, 20 s, 40 s and so on, up to 5 min (ImagePullBackOff). A pull that is in progress \
-                  fails when it would have completed. After the fault ends, the next retry succeeds, which may be \
-                  minutes later.",
+        details: "While the image registry is down, pods whose image is cached on the node start normally. Pods on new \
+             nodes wait while the kubelet retries after 10 s, 20 s, 40 s and so on, up to 5 min (ImagePullBackOff). \
+             A pull that is in progress fails when it would have completed. After the fault ends, the next retry \
+             succeeds, which may be minutes later.",
         settings: &[],
         sources: &[
             "kubernetes pkg/kubelet/images/image_manager.go (EnsureImageExists)",
@@ -91,7 +94,8 @@ pub(super) static REGISTRY_DOWN: FaultEntry = FaultEntry {
     aim: Aim::Cluster,
     lasting: Some(Lasting {
         default: Span::mins(10),
-        source: "rollproof estimate: a short outage; publicly reported registry outages lasted hours",
+        source: "rollproof's estimate of how long an image registry stays down: a short outage; publicly reported \
+             registry outages lasted hours",
     }),
     strike: registry_down,
 };
@@ -109,8 +113,8 @@ pub(super) static REGISTRY_THROTTLED: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "registry-throttled",
         about: "The image registry is slow: image pulls take `factor` times as long.",
-        details: "Pods on new nodes start later, which delays any upgrade step that waits for them. Each pull keeps \
-                  the speed that it had when it began.",
+        details: "While the image registry is slow, pods on new nodes start later, which delays any upgrade step that \
+             waits for them. Each pull keeps the speed that it had when it began.",
         settings: &REGISTRY_THROTTLED_SETTINGS,
         sources: &["Kubernetes documentation, \"Images\"", "Docker documentation, \"Docker Hub usage and limits\""],
     },
@@ -118,7 +122,7 @@ pub(super) static REGISTRY_THROTTLED: FaultEntry = FaultEntry {
     aim: Aim::Cluster,
     lasting: Some(Lasting {
         default: Span::mins(30),
-        source: "rollproof estimate: longer than it takes to replace a node",
+        source: "rollproof's estimate of how long an image registry stays slow: longer than it takes to replace a node",
     }),
     strike: registry_throttled,
 };
@@ -129,7 +133,8 @@ static REGISTRY_THROTTLED_SETTINGS: [Setting; 1] = [Setting {
     kind: Kind::Count { min: 2, max: 1_000 },
     default: "10",
     unit: "times",
-    source: "rollproof estimate: all new nodes of a rolling update share one network link",
+    source: "rollproof's estimate of the slowdown of image pulls: all new nodes of a rolling update share one network \
+             link",
 }];
 
 fn registry_throttled(values: &Values, victim: Victim) -> Option<Strike> {

@@ -341,7 +341,7 @@ fn unknown(label: &str, aim: Aim, spec: &Spec) -> UnknownTarget {
     {
         let help = match count {
             0 => format!("`{stem}` has no nodes or pods to target"),
-            _ => format!("valid targets range from `{stem}-{first}` to `{stem}-{}`", first + count - 1),
+            _ => format!("valid fault targets range from `{stem}-{first}` to `{stem}-{}`", first + count - 1),
         };
         return UnknownTarget { what, help };
     }

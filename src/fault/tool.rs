@@ -11,10 +11,11 @@ pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "orchestrator-crash",
         about: "The upgrade tool crashes in the middle of the upgrade and is restarted.",
-        details: "Operations already requested continue: launched instances boot and evicted pods terminate. Nothing \
-                  else changes until the tool restarts. The restarted tool knows only the cluster's current state and \
-                  runs its plan from the beginning. It skips nodes that are at the target version, adopts surge and \
-                  detached instances, and finishes nodes that were upgraded but are still cordoned.",
+        details: "When the upgrade tool crashes, the operations that it already requested continue: launched instances \
+             boot and evicted pods terminate. Nothing else changes until the tool restarts. The restarted tool knows \
+             only the cluster's current state and runs its plan from the beginning. It skips nodes that are at the \
+             target version, adopts surge and detached instances, and finishes nodes that were upgraded but are \
+             still cordoned.",
         settings: &[],
         sources: &[
             "kops pkg/instancegroups/instancegroups.go: detached instances are also replaced",
@@ -26,8 +27,8 @@ pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
     aim: Aim::Plan,
     lasting: Some(Lasting {
         default: Span::mins(5),
-        source: "rollproof estimate: time for an operator to notice the crash, or for a controller pod to be \
-                 rescheduled",
+        source: "rollproof's estimate of how long a crashed upgrade tool stays down: the time for an operator to \
+                 notice, or for a controller pod to be rescheduled",
     }),
     strike: orchestrator_crash,
 };
@@ -42,9 +43,9 @@ pub(super) static FALSE_HEALTH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "false-health",
         about: "The upgrade tool's cluster validation passes even though the cluster is unhealthy.",
-        details: "Affects tools that validate the cluster as kOps does: instances that have not joined count as \
-                  joined, and unready pods count as ready. Nodes, clients and etcd are not affected directly. When the \
-                  fault ends, validation reports the real state again.",
+        details: "A falsely passing cluster validation affects upgrade tools that validate the cluster as kOps does: \
+             instances that have not joined count as joined, and unready pods count as ready. Nodes, clients and \
+             etcd are not affected directly. When the fault ends, validation reports the real state again.",
         settings: &[],
         sources: &["kops issues 4665, 5227, 8070, 9983"],
     },

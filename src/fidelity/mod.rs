@@ -222,30 +222,37 @@ fn told(
         }
         let repetitions = case.lines.iter().map(repetition).collect();
         let setting = Setting { params: case.params.clone(), repetitions, rows };
-        families.last_mut().expect("the experiment's family should have been added above").settings.push(setting);
+        families
+            .last_mut()
+            .expect("the experiment is missing from the list of results that was just built")
+            .settings
+            .push(setting);
     }
     let uncovered = judgement.coverage.iter().find(|test| !test.fits).map(|test| {
         let of = test.aspect.map_or("all", row::Aspect::name);
         let (percent, expected) = (test.percent, test.expected);
         let (inside, place) = if test.p_few < test.p_many { (test.near, "in or near") } else { (test.inside, "in") };
         format!(
-            "coverage test failed ({of}): {inside} of {} measured values are {place} the central {percent}% interval \
-             of the simulated values; expected {expected:.1}",
+            "the simulation's spread does not match the measurements ({of}): {inside} of {} measured values are \
+             {place} the central {percent}% interval of the simulated values; expected {expected:.1}",
             test.of
         )
     });
     let elsewhere = public_cases.iter().find(|case| !case.fits);
     let elsewhere = elsewhere.map(|case| {
-        format!("public case {} does not match its source; simulated result: {}", case.name, case.simulated)
+        format!(
+            "the simulation does not reproduce the publicly reported case {}; simulated result: {}",
+            case.name, case.simulated
+        )
     });
     // Where nothing was judged, nothing is known to fit.
     let unjudged = (totals.judged == 0).then(|| {
         let busy = if totals.not_judged > 0 {
             "the measurement host was overloaded"
         } else {
-            "every row was used to calibrate a model parameter"
+            "every measured metric was used to calibrate a model parameter"
         };
-        format!("no measurement could be tested: {busy}")
+        format!("no measurement could be compared with the simulation: {busy}")
     });
     let fits = totals.judged > 0 && totals.off + totals.too_wide == 0 && uncovered.is_none() && elsewhere.is_none();
     Fidelity {

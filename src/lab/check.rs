@@ -87,5 +87,5 @@ pub fn own_answer(lab: &Lab, stop: &AtomicBool) -> Result<Checked, Failed> {
 
 /// One of the lab's own plans.
 fn own(text: &str) -> Scenario {
-    scenario::parse("plan.toml", text, &[], None).expect("built-in lab scenarios are valid")
+    scenario::parse("plan.toml", text, &[], None).expect("a built-in lab scenario is invalid")
 }

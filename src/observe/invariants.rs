@@ -71,7 +71,9 @@ pub enum Broken {
         node: NodeId,
     },
     /// Requests went missing or came twice.
-    #[error("client group {group} sent {sent} requests, but {accounted} are accounted for")]
+    #[error(
+        "client group {group} sent {sent} requests, but {accounted} are counted as served, lost or otherwise ended"
+    )]
     Conservation {
         /// The group's name.
         group: String,
@@ -81,7 +83,7 @@ pub enum Broken {
         accounted: u64,
     },
     /// The books and what observers were told differ.
-    #[error("client group {group} lost {lost} requests, but the trace events report {told}")]
+    #[error("client group {group} lost {lost} requests, but the event trace reports {told} lost requests")]
     Told {
         /// The group's name.
         group: String,

@@ -137,9 +137,10 @@ pub static CATALOG: &[Law] = &[
         entry: entry(
             ETCD_QUORUM,
             "etcd loses quorum at most `quorum_breaks` times.",
-            "A voting member counts as up while its process is running and the other members can reach it. Without \
-             quorum, etcd commits no writes: pods are not scheduled, endpoints are not updated and leases are not \
-             renewed. Stopping the only member of a single-member cluster also counts as a loss of quorum.",
+            "The etcd-quorum invariant counts a voting etcd member as up while its process is running and the other \
+             members can reach it. Without quorum, etcd commits no writes: pods are not scheduled, endpoints are not \
+             updated and leases are not renewed. Stopping the only member of a single-member cluster also counts as \
+             a loss of quorum.",
             &["etcd documentation, FAQ: \"What is failure tolerance?\""],
         ),
         judge: quorum,
@@ -149,11 +150,11 @@ pub static CATALOG: &[Law] = &[
         entry: entry(
             NO_EXPOSURE,
             "The total time at risk of dropping requests does not exceed `max_exposed`.",
-            "Time at risk (exposure) is the time during which a request from some client group could have been lost, \
-             had one been sent. It does not depend on the request rate, so a low-traffic service cannot pass just \
-             because no request arrived at the wrong time.",
-            &["rollproof: time at risk is checked so that the verdict does not depend on when requests happen to \
-                 arrive"],
+            "The no-exposure invariant limits the time at risk: the time during which a request from some client \
+             group could have been lost, had one been sent. It does not depend on the request rate, so a low-traffic \
+             service cannot pass just because no request arrived at the wrong time.",
+            &["rollproof's choice: the time at risk of dropping requests is checked so that the verdict does not \
+                 depend on when requests happen to arrive"],
         ),
         judge: exposure,
         shows: |fact| matches!(fact, Fact::ExposureBegan { .. } | Fact::Exposed { .. }),
@@ -162,8 +163,8 @@ pub static CATALOG: &[Law] = &[
         entry: entry(
             NO_LOSS,
             "At most `max_lost` requests are lost.",
-            "Counts the client requests that were actually lost in the run with this seed.",
-            &["rollproof: zero downtime means that no request is lost"],
+            "The no-loss invariant counts the client requests that were actually lost in the run with this seed.",
+            &["rollproof's choice: by default no request may be lost, because that is what zero downtime means"],
         ),
         judge: loss,
         shows: |fact| matches!(fact, Fact::RequestsLost { .. }),
@@ -172,8 +173,9 @@ pub static CATALOG: &[Law] = &[
         entry: entry(
             "version-skew",
             "Every connection between components complies with the Kubernetes version skew policy.",
-            "Checked whenever a connection is opened: between a kubelet and the API server it reaches, between a \
-             controller manager or scheduler and its API server, and between API servers.",
+            "The version skew policy is checked whenever a connection is opened: between a kubelet and the API \
+             server it reaches, between a controller manager or scheduler and its API server, and between API \
+             servers.",
             &["Kubernetes documentation, \"Version Skew Policy\""],
         ),
         judge: skew,
@@ -184,11 +186,13 @@ pub static CATALOG: &[Law] = &[
             API_PATH,
             "No Kubernetes API outage lasts longer than `max_api_gap`, and the API is degraded for at most \
              `max_api_degraded` in total.",
-            "The API is unavailable while no new request through its load balancer can succeed: no API server in \
-             rotation responds, or none has an etcd with a leader. It is degraded while some API servers in rotation \
-             respond and others do not. Workload traffic continues meanwhile, but endpoint updates, scheduling and \
-             lease renewals do not. By default there is no limit on either time.",
-            &["rollproof: the acceptable control-plane downtime is for the cluster operator to choose"],
+            "The api-path invariant counts the Kubernetes API as unavailable while no new request through its load \
+             balancer can succeed: no API server in rotation responds, or none has an etcd with a leader. It is \
+             degraded while some API servers in rotation respond and others do not. Workload traffic continues \
+             meanwhile, but endpoint updates, scheduling and lease renewals do not. By default there is no limit on \
+             either time.",
+            &["rollproof's choice: API downtime has no default limit, because the acceptable amount is for the \
+                 cluster operator to decide"],
         ),
         judge: api_path,
         shows: |fact| matches!(fact, Fact::ApiServes { answering, in_rotation } if *answering == 0 || answering < in_rotation),
@@ -197,8 +201,8 @@ pub static CATALOG: &[Law] = &[
         entry: entry(
             "budget",
             "No pod deletion leaves a workload with fewer healthy pods than its PodDisruptionBudgets require.",
-            "Checked against the actual pod state, not the PodDisruptionBudget's status, which can lag. An eviction \
-             that the API server admits because of a stale status violates this invariant.",
+            "PodDisruptionBudgets are checked against the actual pod state, not the PodDisruptionBudget's status, \
+             which can lag. An eviction that the API server admits because of a stale status violates this invariant.",
             &["Kubernetes documentation, \"Specifying a Disruption Budget for your Application\""],
         ),
         judge: budgets,
@@ -208,8 +212,9 @@ pub static CATALOG: &[Law] = &[
         entry: entry(
             "identity",
             "Two pods with the same StatefulSet identity never run at the same time.",
-            "Checked against running processes, not Pod objects. Force-deleting a pod on an unreachable node lets \
-             its replacement start while the original is still running.",
+            "The uniqueness of StatefulSet pods is checked against running processes, not Pod objects. \
+             Force-deleting a pod on an unreachable node lets its replacement start while the original is still \
+             running.",
             &["Kubernetes documentation, \"Force Delete StatefulSet Pods\""],
         ),
         judge: identity,
@@ -219,8 +224,8 @@ pub static CATALOG: &[Law] = &[
         entry: entry(
             "rollout-progress",
             "No Deployment rollout exceeds its `progressDeadlineSeconds` without making progress.",
-            "When the deadline passes, Kubernetes only reports it in the Deployment's Progressing condition. It does \
-             not roll back, and the old pods keep serving.",
+            "When a Deployment rollout exceeds its progress deadline, Kubernetes only reports it in the Deployment's \
+             Progressing condition. It does not roll back, and the old pods keep serving.",
             &["kubernetes pkg/controller/deployment/progress.go"],
         ),
         judge: progress,
@@ -230,9 +235,9 @@ pub static CATALOG: &[Law] = &[
         entry: entry(
             COMPLETION,
             "The upgrade completes, unless `completion` allows it to stop early.",
-            "By default, an upgrade that fails or stalls violates this invariant. Set `completion = \
+            "By default, an upgrade that fails or stalls violates the completion invariant. Set `completion = \
              \"may-stop-safely\"` to accept that.",
-            &["rollproof: a stalled upgrade is reported as a result, not as a simulator error"],
+            &["rollproof's choice: a stalled upgrade is reported as a result, not as a simulator error"],
         ),
         judge: completion,
         shows: |_| false,
@@ -241,9 +246,9 @@ pub static CATALOG: &[Law] = &[
         entry: entry(
             AVAILABILITY,
             "Every workload that was available before the upgrade is available after it.",
-            "Checked after the upgrade ends, including for workloads that receive no traffic. The simulation waits \
-             for pods that are still starting. A Deployment is available if no more than its maxUnavailable pods are \
-             missing. A StatefulSet or DaemonSet needs at least one healthy pod.",
+            "The availability invariant is checked after the upgrade ends, including for workloads that receive no \
+             traffic. The simulation waits for pods that are still starting. A Deployment is available if no more \
+             than its maxUnavailable pods are missing. A StatefulSet or DaemonSet needs at least one healthy pod.",
             &["kubernetes pkg/controller/deployment/sync.go, calculateStatus: MinimumReplicasAvailable"],
         ),
         judge: available,

@@ -60,50 +60,60 @@ fn phase_started(unit: &str, phase: StepPhase) -> String {
     }
 }
 
-/// What happens to a pod, after its name; `None` for facts that need more words.
-fn of_pod(fact: &Fact) -> Option<(PodId, &'static str)> {
+/// Describes an event that involves only a pod; `None` for other events.
+fn of_pod(fact: &Fact, names: &Names) -> Option<String> {
+    let name = |id: PodId| pod(names, id);
     Some(match *fact {
-        Fact::PodCreated { pod } => (pod, "was created"),
-        Fact::PodStarted { pod } => (pod, "started"),
-        Fact::PodListens { pod } => (pod, "began listening on its port"),
-        Fact::ApiMissed { pod } => (pod, "is stuck: it requests an API version that is no longer served"),
-        Fact::PullFailed { pod } => (pod, "failed to pull its image"),
-        Fact::PodReady { pod, ready: true } => (pod, "became Ready"),
-        Fact::PodReady { pod, ready: false } => (pod, "is no longer Ready"),
-        Fact::PodDeleting { pod } => (pod, "began terminating"),
-        Fact::PodTerminating { pod } => (pod, "received SIGTERM"),
-        Fact::PodKilled { pod } => (pod, "was killed with SIGKILL"),
-        Fact::PodExited { pod } => (pod, "exited"),
-        Fact::PodSilent { pod } => (pod, "became unreachable: its IP address no longer responds"),
-        Fact::PodRestarted { pod } => (pod, "was restarted"),
-        Fact::PodGone { pod } => (pod, "was removed from the API"),
-        Fact::EndpointSet { pod, endpoint: Endpoint::Ready } => (pod, "was added to the Service endpoints"),
-        Fact::EndpointSet { pod, endpoint: Endpoint::Terminating } => {
-            (pod, "was marked terminating in the Service endpoints")
+        Fact::PodCreated { pod } => format!("pod {} was created", name(pod)),
+        Fact::PodStarted { pod } => format!("pod {} started", name(pod)),
+        Fact::PodListens { pod } => format!("pod {} began listening on its port", name(pod)),
+        Fact::ApiMissed { pod } => {
+            format!("pod {} is stuck: it requests an API version that is no longer served", name(pod))
         }
-        Fact::EndpointSet { pod, endpoint: Endpoint::Absent } => (pod, "was removed from the Service endpoints"),
-        Fact::Evicted { pod } => (pod, "was evicted"),
-        Fact::PodPreempted { pod, .. } => (pod, "was preempted by a higher-priority pod"),
-        Fact::EvictionRefused { pod, .. } => (pod, "was not evicted: the API server rejected the eviction"),
+        Fact::PullFailed { pod } => format!("pod {} failed to pull its image", name(pod)),
+        Fact::PodReady { pod, ready: true } => format!("pod {} became Ready", name(pod)),
+        Fact::PodReady { pod, ready: false } => format!("pod {} is no longer Ready", name(pod)),
+        Fact::PodDeleting { pod } => format!("pod {} began terminating", name(pod)),
+        Fact::PodTerminating { pod } => format!("pod {} received SIGTERM", name(pod)),
+        Fact::PodKilled { pod } => format!("pod {} was killed with SIGKILL", name(pod)),
+        Fact::PodExited { pod } => format!("pod {} exited", name(pod)),
+        Fact::PodSilent { pod } => format!("pod {} became unreachable: its IP address no longer responds", name(pod)),
+        Fact::PodRestarted { pod } => format!("pod {} was restarted", name(pod)),
+        Fact::PodGone { pod } => format!("pod {} was removed from the API", name(pod)),
+        Fact::EndpointSet { pod, endpoint: Endpoint::Ready } => {
+            format!("pod {} was added to the Service endpoints", name(pod))
+        }
+        Fact::EndpointSet { pod, endpoint: Endpoint::Terminating } => {
+            format!("pod {} was marked terminating in the Service endpoints", name(pod))
+        }
+        Fact::EndpointSet { pod, endpoint: Endpoint::Absent } => {
+            format!("pod {} was removed from the Service endpoints", name(pod))
+        }
+        Fact::Evicted { pod } => format!("pod {} was evicted", name(pod)),
+        Fact::PodPreempted { pod, .. } => format!("pod {} was preempted by a higher-priority pod", name(pod)),
+        Fact::EvictionRefused { pod, .. } => {
+            format!("pod {} was not evicted: the API server rejected the eviction", name(pod))
+        }
         _ => return None,
     })
 }
 
-/// What happens to a machine, after its name.
-fn of_node(fact: &Fact) -> Option<(NodeId, &'static str)> {
+/// Describes an event that involves only a node; `None` for other events.
+fn of_node(fact: &Fact, names: &Names) -> Option<String> {
+    let name = |id: NodeId| node(names, id);
     Some(match *fact {
-        Fact::MachineLaunched { node } => (node, "was launched"),
-        Fact::MachineStopping { node } => (node, "began shutting down"),
-        Fact::MachineOff { node } => (node, "powered off"),
-        Fact::MachineUp { node } => (node, "finished booting"),
-        Fact::NodeReadyIs { node, ready: NodeReady::True } => (node, "became Ready"),
-        Fact::NodeReadyIs { node, ready: NodeReady::False } => (node, "became NotReady"),
+        Fact::MachineLaunched { node } => format!("node {} was launched", name(node)),
+        Fact::MachineStopping { node } => format!("node {} began shutting down", name(node)),
+        Fact::MachineOff { node } => format!("node {} powered off", name(node)),
+        Fact::MachineUp { node } => format!("node {} finished booting", name(node)),
+        Fact::NodeReadyIs { node, ready: NodeReady::True } => format!("node {} became Ready", name(node)),
+        Fact::NodeReadyIs { node, ready: NodeReady::False } => format!("node {} became NotReady", name(node)),
         Fact::NodeReadyIs { node, ready: NodeReady::Unknown } => {
-            (node, "was marked Unknown: no heartbeat within the node monitor grace period")
+            format!("node {} was marked Unknown: no heartbeat within the node monitor grace period", name(node))
         }
-        Fact::NodeCordoned { node, unschedulable: true } => (node, "was cordoned"),
-        Fact::NodeCordoned { node, unschedulable: false } => (node, "was uncordoned"),
-        Fact::NodeDeleted { node } => (node, "was removed from the cluster"),
+        Fact::NodeCordoned { node, unschedulable: true } => format!("node {} was cordoned", name(node)),
+        Fact::NodeCordoned { node, unschedulable: false } => format!("node {} was uncordoned", name(node)),
+        Fact::NodeDeleted { node } => format!("node {} was removed from the cluster", name(node)),
         _ => return None,
     })
 }
@@ -215,11 +225,8 @@ fn of_users(fact: &Fact, names: &Names) -> Option<String> {
 
 /// A fact in words.
 pub fn fact(fact: &Fact, names: &Names) -> String {
-    if let Some((id, words)) = of_pod(fact) {
-        return format!("pod {} {words}", pod(names, id));
-    }
-    if let Some((id, words)) = of_node(fact) {
-        return format!("node {} {words}", node(names, id));
+    if let Some(words) = of_pod(fact, names).or_else(|| of_node(fact, names)) {
+        return words;
     }
     let rare = || of_cloud(fact).or_else(|| of_client(fact, names));
     if let Some(words) = of_master(fact).or_else(|| of_users(fact, names)).or_else(rare) {

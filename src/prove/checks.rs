@@ -314,7 +314,7 @@ fn drain_refuses(plan: &Scenario) -> Found {
         } else if app.keeper == Keeper::Nobody && !drain.force {
             (
                 "the pod has no controller and --force is not set",
-                "use a Deployment, or set strategy.force = true if the pod may be deleted permanently",
+                "run the pod in a Deployment, or set strategy.force = true if the pod may be deleted permanently",
             )
         } else {
             return None;
@@ -331,7 +331,8 @@ fn no_controller(plan: &Scenario) -> Found {
     let message = |app: &AppSpec| {
         format!("the pods of `{}` have no controller, so they are not recreated after eviction", app.name)
     };
-    bare.map(|app| look(message(app), "use a Deployment, which recreates evicted pods on another node")).collect()
+    bare.map(|app| look(message(app), "run the pods in a Deployment, which recreates evicted pods on another node"))
+        .collect()
 }
 
 fn volume_on_one_node(plan: &Scenario) -> Found {
@@ -453,5 +454,5 @@ fn tcp_check(plan: &Scenario) -> Found {
          shutdown delay ({})",
         plane.api_server.shutdown_delay
     );
-    vec![look(message, "check /readyz instead: load_balancer = { check = \"readyz\" }")]
+    vec![look(message, "make the API load balancer check /readyz: load_balancer = { check = \"readyz\" }")]
 }

@@ -261,7 +261,7 @@ fn mechanism(
 ) -> Result<Vec<String>, Failed> {
     let losing = runs.iter().position(|run| run.refuted);
     let seed = losing.map_or(1, |index| index as u64 + 1);
-    debug_assert!(seed <= seeds.max(1), "the replayed seed must be one of the compared seeds");
+    debug_assert!(seed <= seeds.max(1), "the seed to replay is not one of the seeds that were compared");
     let watch = Watch { trace: true, ..Watch::default() };
     let finished = caught(seed, Vec::new, || sim::run(&variant.plan, seed, watch))?;
     let mut lines = Vec::new();

@@ -65,7 +65,8 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
         term(
             "status writes",
             writes,
-            "updating the Node condition, pod conditions and EndpointSlices: one write, watch and reconcile each",
+            "time to update the Node condition, the pod conditions and the EndpointSlices, each with one write, \
+             watch and reconcile",
         ),
         term("proxy gate", gate + most(&timings.proxy_sync), "kube-proxy --iptables-min-sync-period, plus one sync"),
         term(

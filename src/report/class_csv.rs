@@ -18,7 +18,7 @@ pub fn table(class: &[Progress]) -> String {
             Cell::text(&one.folder),
         ]
     };
-    rows(HEAD, class.iter().map(row)).expect("writing UTF-8 CSV to memory cannot fail")
+    rows(HEAD, class.iter().map(row)).expect("could not write the lab results as CSV to memory")
 }
 
 #[cfg(test)]

@@ -59,9 +59,11 @@ fn verdict(page: &mut Page, found: &Comparison, labels: &Labels<'_>) {
     }
     let seeds = counted(found.seeds, "seed");
     let about = format!(
-        "Each plan ran on the same {seeds}. Values are medians. Plans are ranked by failed seeds, then completion, \
-         time at risk of dropping requests, and duration. * marks the Pareto front: no other plan is both safer and \
-         faster. {HIDDEN}: not observable with this plan, so not ranked. Model version {}.",
+        "Each upgrade plan was simulated with the same {seeds}, and the tables show medians. Plans are ranked by \
+         fewest failed runs, then most completed upgrades, then least time at risk of dropping requests, then \
+         shortest duration. A plan is marked * if no other plan is both safer and faster (the Pareto front). \
+         \"{HIDDEN}\" means that a value is not observable with that plan and does not affect its rank. The \
+         simulation model is version {}.",
         found.model_version
     );
     page.paragraph("  ", &about);
@@ -132,10 +134,11 @@ fn costs(page: &mut Page, found: &Comparison, table: &Table<'_>) {
         ];
         table.row(page, (mark(row), plan), &cells, &COSTS);
     }
-    let notes = "tolerance: lowest etcd failure tolerance (negative: quorum lost); API gap: longest API server outage; \
-                 moves/pod: replacement pods created per pod; min ready: lowest share of ready pods in any workload; \
-                 node-hrs: node-hours above the normal cluster size; no return: time until the first control-plane \
-                 node runs the new version and cannot be rolled back.";
+    let notes = "\"tolerance\" is the lowest number of further etcd members that could have failed (negative if \
+                 quorum was lost). \"API gap\" is the longest API server outage. \"moves/pod\" is the number of \
+                 replacement pods created per pod. \"min ready\" is the lowest share of ready pods in any workload. \
+                 \"node-hrs\" is the node-hours used above the normal cluster size. \"no return\" is the time until \
+                 the first control-plane node runs the new version and cannot be rolled back.";
     page.paragraph("  ", notes);
 }
 
@@ -158,8 +161,9 @@ fn pairs(page: &mut Page, found: &Comparison, table: &Table<'_>) {
     }
     page.paragraph(
         "  ",
-        "worse: seeds that fail with this plan but not with the top-ranked one; better: the reverse; p: exact \
-         McNemar test, Holm-corrected over all pairs of plans. The confidence level applies to each interval \
-         separately, not to all of them together.",
+        "\"worse\" counts the seeds that fail with this upgrade plan but not with the top-ranked plan, and \
+         \"better\" counts the reverse. \"p\" is the p-value of that difference (exact McNemar test, Holm-corrected \
+         over all pairs of plans). The confidence level applies to each interval separately, not to all of them \
+         together.",
     );
 }

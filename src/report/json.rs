@@ -17,9 +17,9 @@ const DECIMALS: usize = 6;
 pub fn render<T: Serialize>(found: &T) -> String {
     let mut bytes = Vec::new();
     let mut serializer = Serializer::with_formatter(&mut bytes, Rounding::default());
-    found.serialize(&mut serializer).expect("results have only string keys, and writing to memory cannot fail");
+    found.serialize(&mut serializer).expect("could not serialize the result as JSON");
     bytes.push(b'\n');
-    String::from_utf8(bytes).expect("serde_json writes UTF-8")
+    String::from_utf8(bytes).expect("the serialized JSON result is not valid UTF-8")
 }
 
 /// serde_json's indented form, with rounded floats.

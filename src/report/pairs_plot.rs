@@ -54,7 +54,7 @@ fn page(found: &Comparison) -> Canvas {
     canvas.bold((28, 30), &cut_to(&title, WIDTH - 56, 22, true), 22, TEXT, Side::Start);
     let items = vec![
         Item::new(Swatch::Bar, BLUE, format!("median difference, {percent}% confidence interval")),
-        Item::new(Swatch::Bar, VERMILLION, "same, for a plan that fails on seeds where the top-ranked plan passes"),
+        Item::new(Swatch::Bar, VERMILLION, "difference for a plan that fails on seeds where the best plan passes"),
     ];
     legend::draw(&mut canvas, (28, 50), WIDTH - 28, &[("", items)]);
     panel(&mut canvas, found, PANELS[0], "difference in upgrade duration", |pair| pair.seconds);

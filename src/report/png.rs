@@ -8,7 +8,7 @@
 /// # Panics
 /// If there are not that many pixels.
 pub(super) fn encode(rgb: &[u8], width: u32, height: u32) -> Vec<u8> {
-    assert_eq!(rgb.len(), width as usize * height as usize * 3, "the image must have three bytes per pixel");
+    assert_eq!(rgb.len(), width as usize * height as usize * 3, "the image buffer does not have three bytes per pixel");
     let mut file = b"\x89PNG\r\n\x1a\n".to_vec();
     let mut header = Vec::with_capacity(13);
     header.extend(width.to_be_bytes());

@@ -246,7 +246,7 @@ fn pairs_told(stage: &Stage, proof: &Proof, firsts: u64, refuted: &str) -> Strin
     let all = count(stage.moments.unwrap_or_default() * stage.aimed);
     let alike = if proof.scope.every_placement { "" } else { "; equivalent faults are simulated once" };
     let end = match (stage.complete, tally.refuted) {
-        (_, 1..) => ", stopping after the first batch with a failure",
+        (_, 1..) => "; the search stopped after the first batch of runs with a failure",
         (false, _) => " (search incomplete)",
         (true, _) => "",
     };

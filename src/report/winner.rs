@@ -40,10 +40,11 @@ pub(super) fn tie(found: &Comparison, names: &[&str], tie: &Tie) -> String {
 fn open(difference: &Difference) -> String {
     let figure = match difference.figure {
         Figure::Refuted => {
-            return "it fails on more seeds, but the difference is not statistically significant".to_owned();
+            return "this plan fails on more seeds, but the difference is not statistically significant".to_owned();
         }
         Figure::Completed => {
-            return "it completes fewer upgrades, but the difference is not statistically significant".to_owned();
+            return "this plan completes fewer upgrades, but the difference is not statistically significant"
+                .to_owned();
         }
         Figure::Exposure => "time at risk",
         Figure::Length => "duration",

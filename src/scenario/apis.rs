@@ -17,8 +17,8 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<&'static Remov
                 let help = match nearest(name, REMOVED_APIS.iter().map(|api| api.name)) {
                     Some(meant) => format!("did you mean \"{meant}\"?"),
                     None => {
-                        "use the form \"extensions/v1beta1/Ingress\", and list only API versions that Kubernetes has \
-                         removed"
+                        "write each `uses_apis` entry in the form \"extensions/v1beta1/Ingress\", and list only API \
+                         versions that Kubernetes has removed"
                             .to_owned()
                     }
                 };

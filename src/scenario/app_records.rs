@@ -22,7 +22,7 @@ static APP_SETTINGS: [Setting; 26] = [
         "Workload kind. A Deployment runs `replicas` interchangeable pods; a StatefulSet runs at most one pod per \
          ordinal (`web-0`, `web-1`); a DaemonSet runs one pod on each eligible node, even if cordoned. `Pod` means \
          bare pods, which are never replaced. A Job's pods run throughout the upgrade and start over when replaced.",
-        "rollproof's choice: the simplest workload kind in kubernetes apps/v1",
+        "rollproof's choice: the default workload kind is Deployment, because it is the simplest in kubernetes apps/v1",
     ),
     count(
         ("replicas", "pods"),
@@ -96,7 +96,7 @@ static APP_SETTINGS: [Setting; 26] = [
         (1, 1_000_000),
         "1",
         "maxSkew of the topology spread constraint, when `spread` is \"hosts\" or \"zones\".",
-        "rollproof's choice: the strictest value, because maxSkew has no default in Kubernetes",
+        "rollproof's choice: maxSkew is 1, the strictest value, because it has no default in Kubernetes",
     ),
     setting(
         "node_taints_policy",
@@ -147,19 +147,19 @@ static APP_SETTINGS: [Setting; 26] = [
         "reaction",
         "{ uniform = [\"1ms\", \"10ms\"] }",
         "Delay between SIGTERM and the moment the process starts to handle it.",
-        estimate!("the time to wake up a thread"),
+        estimate!("a process reacts to SIGTERM in the time that it takes to wake up a thread"),
     ),
     dist(
         "start_up",
         "{ uniform = [\"500ms\", \"2s\"] }",
         "Time from the start of the container's process until it accepts connections.",
-        estimate!("the start-up time of a small web server"),
+        estimate!("a container starts listening after the start-up time of a small web server"),
     ),
     dist(
         "image_pull",
         "{ uniform = [\"2s\", \"6s\"] }",
         "Time to pull the container image on a node that does not have it cached.",
-        estimate!("a 200 MB image at 50 to 100 MB/s, plus 1 to 2 s of overhead"),
+        estimate!("pulling a 200 MB image runs at 50 to 100 MB/s, plus 1 to 2 s of overhead"),
     ),
     setting(
         "service",
@@ -197,13 +197,13 @@ static APP_SETTINGS: [Setting; 26] = [
         "latency",
         "{ lognormal = { median = \"5ms\", p99 = \"20ms\" } }",
         "Time that a pod takes to process one request.",
-        estimate!("a small web server; rollproof's measurements on real clusters used 5 ms"),
+        estimate!("request latency is that of a small web server; rollproof's measurements on real clusters used 5 ms"),
     ),
     span(
         "warm_up",
         "\"0s\"",
         "Warm-up period after a pod starts listening, during which requests take twice as long.",
-        "rollproof's choice: no warm-up unless configured",
+        "rollproof's choice: pods have no warm-up period unless the scenario sets one",
     ),
 ];
 static POOL: Optional = Optional {
@@ -255,7 +255,7 @@ static RESTART_AT_SETTING: [Setting; 1] = [span(
     "\"1m\"",
     "Time, from the start of the run, at which the workload gets a new pod template, as with `kubectl rollout \
      restart`.",
-    "rollproof's choice: no restart unless configured",
+    "rollproof's choice: a workload is not restarted unless the scenario schedules it",
 )];
 
 /// `readiness`, `liveness`, `startup`.
@@ -295,7 +295,7 @@ static PROBE_SETTINGS: [Setting; 5] = [
     ),
 ];
 /// Where it comes from that an app has no probe and no budget.
-pub(super) const NONE_SOURCE: &str = "kubernetes: not set unless the manifest defines it";
+pub(super) const NONE_SOURCE: &str = "kubernetes: a workload has this feature only if its manifests define it";
 
 /// `volume`.
 pub(super) static VOLUME: Section = Section {
@@ -387,7 +387,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         (1, 1_000_000),
         "10",
         "Highest number of replicas that the HPA scales up to (maxReplicas).",
-        "rollproof's choice: maxReplicas has no default in Kubernetes",
+        "rollproof's choice: an HPA scales up to 10 replicas, because maxReplicas has no default in Kubernetes",
     ),
     setting(
         "target_cpu",
@@ -400,7 +400,7 @@ static HPA_SETTINGS: [Setting; 4] = [
         "cpu_time",
         "\"5ms\"",
         "CPU time that one request consumes. With `target_cpu`, it determines the HPA's target request rate per pod.",
-        estimate!("the latency of a small web server, assumed to be all CPU time"),
+        estimate!("a request uses as much CPU time as a small web server takes to answer it"),
     ),
 ];
 static HPA_TARGET: Optional = Optional {
@@ -434,7 +434,7 @@ pub(super) static ROUTERS: Presets = Presets {
     about: "Makes the workload an ingress controller, which watches EndpointSlices and routes directly to backend \
         pods.",
     all: &[&NGINX, &ENVOY],
-    source: "rollproof's choice: ingress-nginx, the most common ingress controller",
+    source: "rollproof's choice: the default ingress controller is ingress-nginx, because it is the most common",
 };
 static NGINX: Section = Section {
     entry: &table("nginx", "The ingress-nginx controller.", &NGINX_SETTINGS, &[NGINX_MAIN, NGINX_CONFIG, NGINX_LUA]),
@@ -480,7 +480,7 @@ pub(super) static FLAW: Section = Section {
     ),
     optionals: &[],
 };
-const SOUND: &str = "rollproof's choice: a new version has no defects unless configured";
+const SOUND: &str = "rollproof's choice: a workload's new version has no defects unless the scenario sets them";
 static FLAW_SETTINGS: [Setting; 3] = [
     flag(
         "never_ready",

@@ -19,7 +19,8 @@ pub(super) const ELB_RETRY: Retry = Retry {
         errors can outnumber requests; the retry count is rollproof's estimate",
     connect_timeout: "\"4s\"",
     timeout_source: estimate!(
-        "shorter than the timeout of polling clients that saw no errors while instances behind a Classic ELB rebooted"
+        "a Classic ELB's connect timeout is shorter than that of polling clients, which saw no errors while \
+         instances behind it rebooted"
     ),
 };
 pub(super) const NLB_RETRY: Retry = Retry {
@@ -27,7 +28,8 @@ pub(super) const NLB_RETRY: Retry = Retry {
     tries_source: "AWS Network Load Balancers user guide: all packets of a flow go to the target chosen by the flow \
         hash",
     connect_timeout: "\"4s\"",
-    timeout_source: "rollproof's choice: the Classic ELB value; used only if `next_tries` is above 0",
+    timeout_source: "rollproof's choice: the connect timeout is copied from the Classic ELB, and matters only if \
+                     `next_tries` is above 0",
 };
 
 /// The settings for that.
@@ -80,7 +82,8 @@ struct Api {
 }
 
 /// Where connections go to all masters, none of them holds the address.
-const NO_LEASE: &str = "rollproof's choice: unused here, because a lease applies only to a virtual IP";
+const NO_LEASE: &str =
+    "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
 
 const fn api(own: &Api) -> [Setting; 14] {
     let source = own.source;
@@ -319,7 +322,8 @@ const ONE_HOLDER: Retry = Retry {
     next_tries: "0",
     tries_source: "only one control-plane node serves a virtual IP at a time, so there is no other target to try",
     connect_timeout: "\"4s\"",
-    timeout_source: "rollproof's choice: the Classic ELB value; used only if `next_tries` is above 0",
+    timeout_source: "rollproof's choice: the connect timeout is copied from the Classic ELB, and matters only if \
+                     `next_tries` is above 0",
 };
 static KUBE_VIP_SETTINGS: [Setting; 14] = api(&Api {
     source: "kube-vip renews its lease through the local API server every 2 s and gives up after 10 to 15 s",

@@ -162,7 +162,7 @@ fn kept(app: &ReadApp<'_>, problems: &Diagnostics) {
              integer min_available works",
             spec.name
         );
-        let help = "write `pdb = { min_available = N }`";
+        let help = "give the PodDisruptionBudget an integer minimum: `pdb = { min_available = N }`";
         problems.report(Problem::warning(code::VALUE, message, app.place).help(help));
     }
 }

@@ -15,7 +15,8 @@ pub(super) enum Cloud {
 /// A preset that holds where the scenario names none, and why.
 pub(super) type Unsaid = (&'static str, &'static str);
 
-const WHY: &str = "the usual choice on the cloud provider that the upgrade strategy belongs to";
+const WHY: &str = "rollproof's choice: this preset is the default because it is the usual one on the upgrade \
+                   strategy's cloud provider";
 
 /// The strategy that a scenario names.
 fn tool(root: &Table) -> Option<&str> {

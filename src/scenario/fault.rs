@@ -181,7 +181,10 @@ fn lasting(lower: &mut Lower<'_>, item: &Item<'_>, default: Span, source: &str) 
         return Some(None);
     }
     let lasting = item.span_within(Span::millis(1)..=LONGEST)?;
-    debug_assert!(span(&lasting.to_string()) == Ok(lasting), "a printed duration must parse back to the same value");
+    debug_assert!(
+        span(&lasting.to_string()) == Ok(lasting),
+        "a fault's printed duration does not parse back to the same value"
+    );
     lower.page.line(&format!("lasting = \"{lasting}\""));
     Some(Some(lasting))
 }

@@ -103,20 +103,22 @@ static LIMITS_SETTINGS: [Setting; 3] = [
         "horizon",
         "\"24h\"",
         "Simulated time limit. A run that exceeds it ends with the verdict UNDECIDED.",
-        "rollproof's choice: longer than any upgrade should take",
+        "rollproof's choice: the simulated time limit is 24 h, because no upgrade should take longer",
     ),
     count(
         ("events", "events"),
         (1, EVENTS_MAX),
         "100000000",
         "Maximum number of simulation events. A run that exceeds it ends with the verdict UNDECIDED.",
-        "rollproof's choice: about 1,000 times the events that the book-ch18 scenario needs",
+        "rollproof's choice: the event limit is about 1,000 times the number of events in the example scenario \
+         book-ch18",
     ),
     span(
         "tail",
         "\"1m\"",
         "How long client traffic continues after the upgrade ends, to catch late request failures.",
-        "rollproof's choice: late request failures appear within seconds",
+        "rollproof's choice: traffic continues for a minute after the upgrade, because late request failures appear \
+         within seconds",
     ),
 ];
 

@@ -108,7 +108,7 @@ impl Own {
             for mistake in entry.mistakes() {
                 report(
                     format!("custom strategy or fault kind `{}` is invalid: {mistake}", entry.name),
-                    "fix the `Entry` that defines it in your Rust code",
+                    "fix the `Entry` that defines the custom strategy or fault kind in your Rust code",
                 );
             }
         }

@@ -186,7 +186,10 @@ static CONTROLLERS_SETTINGS: [Setting; 7] = [
         "cache_sync",
         "{ uniform = [\"1s\", \"3s\"] }",
         "Time that a newly elected leader needs to sync its informer caches before its controllers start.",
-        estimate!("1 to 3 s in a small cluster, 10 to 30 s at 5,000 nodes"),
+        estimate!(
+            "a new kube-controller-manager leader syncs its caches in 1 to 3 s in a small cluster, and in 10 to 30 s \
+             at 5,000 nodes"
+        ),
     ),
 ];
 static NODE_MONITOR_GRACE: Optional = Optional {
@@ -198,7 +201,7 @@ static NODE_MONITOR_GRACE_SETTING: [Setting; 1] = [period(
     "node_monitor_grace",
     "\"40s\"",
     "Time without a heartbeat after which a node's Ready condition becomes Unknown (--node-monitor-grace-period).",
-    "kubernetes PR 126287: 40 s before 1.32, 50 s since",
+    "kubernetes PR 126287: the node monitor grace period is 40 s before 1.32, and 50 s since",
 )];
 static EVICTION: Optional = Optional {
     entry: table("eviction", Optional::ABOUT, &EVICTION_SETTING, &[NODES]),
@@ -263,7 +266,7 @@ static PRE_VOTE_SETTING: [Setting; 1] = [flag(
     "pre_vote",
     "true",
     "Whether etcd runs a Raft pre-vote phase before each election (--pre-vote).",
-    "etcd embed/config.go: disabled up to 3.4, enabled since 3.5",
+    "etcd embed/config.go: pre-vote is disabled up to 3.4, and enabled since 3.5",
 )];
 
 static FSYNC_BUSY: Optional = Optional {
@@ -276,8 +279,8 @@ static FSYNC_BUSY_SETTING: [Setting; 1] = [dist(
     "{ uniform = [\"10ms\", \"100ms\"] }",
     "etcd's fsync latency while the container runtime on any node is creating, starting or cleaning up containers. \
      Set it only if etcd shares a disk with the container runtimes.",
-    "etcd op-guide/hardware and tuning: disk writes by other processes delay etcd; ext4 data=ordered: an fsync waits \
-     for the running transaction; members have dedicated disks unless this is set",
+    "etcd op-guide/hardware and tuning: disk writes by other processes delay etcd, because with ext4 data=ordered an \
+     fsync waits for the running transaction. rollproof assumes dedicated etcd disks unless this is set",
 )];
 
 pub(super) static TIMINGS: Section = Section { entry: &TIMINGS_ENTRY, optionals: &[&PROXY_MIN_SYNC, &RECLAIM] };
@@ -290,7 +293,8 @@ static PROXY_MIN_SYNC_SETTING: [Setting; 1] = [span(
     "proxy_min_sync",
     "\"1s\"",
     "Minimum interval between kube-proxy's rule syncs (--iptables-min-sync-period).",
-    "kubernetes PR 92836: 0 s before 1.20, 1 s since; kube-up and GKE set 10 s (cluster/gce/gci/configure-helper.sh)",
+    "kubernetes PR 92836: kube-proxy's minimum sync period is 0 s before 1.20, and 1 s since; kube-up and GKE set 10 \
+     s (cluster/gce/gci/configure-helper.sh)",
 )];
 static RECLAIM: Optional = Optional {
     entry: table("reclaim", Optional::ABOUT, &RECLAIM_SETTING, &["kubernetes pkg/kubelet/kubelet.go"]),
@@ -301,7 +305,8 @@ static RECLAIM_SETTING: [Setting; 1] = [dist(
     "reclaim",
     "{ uniform = [\"500ms\", \"3s\"] }",
     "Time from the removal of a pod's sandbox until the kubelet has reclaimed the pod's resources.",
-    "kubernetes pkg/kubelet: 0.5 to 3 s through housekeeping; since 1.22, up to 1.1 s through the pod worker",
+    "kubernetes pkg/kubelet: a pod's resources are reclaimed in 0.5 to 3 s by housekeeping; since 1.22, in up to 1.1 \
+     s by the pod worker",
 )];
 static TIMINGS_ENTRY: Entry = table(
     "timings",
@@ -314,31 +319,31 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
         "network",
         "{ uniform = [\"100us\", \"900us\"] }",
         "One-way network latency between two nodes.",
-        estimate!("about 0.5 ms between availability zones in one region"),
+        estimate!("network latency is about 0.5 ms between availability zones in one region"),
     ),
     dist(
         "watch",
         "{ uniform = [\"2ms\", \"20ms\"] }",
         "Time from an etcd commit until a watcher receives the event, excluding network latency.",
-        estimate!("5 to 50 ms from an API write until a watcher reacts"),
+        estimate!("a watcher reacts 5 to 50 ms after an API write"),
     ),
     dist(
         "reconcile",
         "{ uniform = [\"5ms\", \"50ms\"] }",
         "Time that a controller needs to reconcile one object.",
-        estimate!("10 to 100 ms from a pod change to the EndpointSlice update"),
+        estimate!("an EndpointSlice is updated 10 to 100 ms after a pod changes"),
     ),
     dist(
         "scheduling",
         "{ uniform = [\"1ms\", \"5ms\"] }",
         "Time that kube-scheduler needs to schedule one pod.",
-        "kubernetes PR 115422: about 300 to 1,000 pods per second",
+        "kubernetes PR 115422: kube-scheduler schedules about 300 to 1,000 pods per second",
     ),
     dist(
         "pod_worker",
         "{ uniform = [\"2ms\", \"50ms\"] }",
         "Time from the kubelet receiving a pod update until its pod worker acts on it.",
-        estimate!("10 to 100 ms from a pod's deletion to SIGTERM"),
+        estimate!("a container gets SIGTERM 10 to 100 ms after its pod is deleted"),
     ),
     dist(
         "sandbox",
@@ -362,13 +367,16 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
         "proxy_sync",
         "{ uniform = [\"30ms\", \"150ms\"] }",
         "Time that kube-proxy needs for one sync of its rules.",
-        estimate!("iptables mode with few Services; kubernetes issue 138073 reports 2.8 s with 139,000 endpoints"),
+        estimate!(
+            "the sync time is that of kube-proxy in iptables mode with few Services; kubernetes issue 138073 reports \
+             2.8 s with 139,000 endpoints"
+        ),
     ),
     dist(
         "proxy_start",
         "{ uniform = [\"2s\", \"5s\"] }",
         "Time from the start of kube-proxy until its first rule sync completes.",
-        "kubernetes issues 75360 and 76376: about 3 s",
+        "kubernetes issues 75360 and 76376: kube-proxy's first sync takes about 3 s",
     ),
     dist(
         "kubelet_start",
@@ -382,7 +390,8 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
         "\"apart\"",
         "Whether the cluster's initial kubelets were started at different times (`apart`) or at once (`together`). \
          If together, their status syncs (every 10 s) and garbage collections (every minute) coincide.",
-        "kubernetes pkg/kubelet: both periods are measured from the start of the kubelet process",
+        "kubernetes pkg/kubelet: the status sync and garbage collection periods are measured from the start of the \
+         kubelet process",
     ),
 ];
 

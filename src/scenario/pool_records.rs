@@ -17,7 +17,7 @@ static POOL_SETTINGS: [Setting; 8] = [
         (1, u32::MAX as u64),
         "2",
         "Number of nodes in the pool. The whole cluster, including the control plane, can have at most 100,000.",
-        "kops create cluster: two nodes",
+        "`kops create cluster` creates two worker nodes by default",
     ),
     count(
         ("zones", "zones"),
@@ -38,7 +38,8 @@ static POOL_SETTINGS: [Setting; 8] = [
         (1, 100_000_000),
         "3800",
         "Allocatable memory of each node in the pool.",
-        "the 4 GiB of a t2.medium, minus memory used by Linux and the kubelet's 100 MiB eviction threshold",
+        "allocatable memory is the 4 GiB of a t2.medium, minus memory used by Linux and the kubelet's 100 MiB \
+         eviction threshold",
     ),
     count(
         ("max_pods", "pods"),
@@ -51,7 +52,8 @@ static POOL_SETTINGS: [Setting; 8] = [
         "upgrade",
         "true",
         "Whether the upgrade includes this node pool. Set it to false for a pool that only hosts simulated clients.",
-        "rollproof's choice: an upgrade covers the whole cluster by default",
+        "rollproof's choice: every node pool is upgraded by default, because an upgrade normally covers the whole \
+         cluster",
     ),
     flag(
         "runs_apps",
@@ -71,7 +73,8 @@ static POOL_SETTINGS: [Setting; 8] = [
 pub(super) static MACHINES: Presets = Presets {
     about: "Start-up and shutdown behaviour of the instances (VMs) that the nodes run on.",
     all: &[&EC2, &IMAGE, &GCE, &AZURE, &IN_PLACE],
-    source: "rollproof's choice: kOps on AWS, with binaries downloaded at boot",
+    source: "rollproof's choice: by default, instances behave like those of kOps on AWS, which download their binaries \
+         at boot",
 };
 
 struct Machine {
@@ -196,12 +199,14 @@ static IN_PLACE: Section = Section {
         "in-place",
         "A host that is not replaced: its Kubernetes processes are stopped and restarted in place.",
         &IN_PLACE_SETTINGS,
-        &["rollproof's estimate: based on Kubernetes 1.20.2 processes on a 2-core Linux host"],
+        &["rollproof's estimate of in-place restart times: based on Kubernetes 1.20.2 processes on a 2-core Linux \
+             host"],
     ),
     optionals: &[&SHUTDOWN_GRACE],
 };
 static IN_PLACE_SETTINGS: [Setting; 6] = machine(&Machine {
-    source: "rollproof's estimate: based on stopping Kubernetes 1.20.2 processes for 5 s on a 2-core Linux host",
+    source: "rollproof's estimate of in-place restart times: based on stopping Kubernetes 1.20.2 processes for 5 s on \
+             a 2-core Linux host",
     shutdown: "{ uniform = [\"200ms\", \"2s\"] }",
     launch: "\"5s\"",
     boot: "{ uniform = [\"1s\", \"3s\"] }",
@@ -253,7 +258,7 @@ const AUTOSCALER: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nod
 pub(super) static NODE_GROUPS: Presets = Presets {
     about: "How the cloud's node group launches, health-checks and scales in its instances.",
     all: &[&AUTO_SCALING_GROUP, &MANAGED_NODE_GROUP, &INSTANCE_GROUP, &SCALE_SET],
-    source: "rollproof's choice: kOps on AWS",
+    source: "rollproof's choice: by default, a node group behaves like those of kOps on AWS",
 };
 
 struct NodeGroup {
@@ -285,7 +290,7 @@ const fn node_group(own: &NodeGroup) -> [Setting; 7] {
             "retry_longest",
             "\"5m\"",
             "Maximum delay between retries of a failed instance launch.",
-            estimate!("node groups retry every few minutes, indefinitely"),
+            estimate!("node groups retry a failed launch every few minutes, indefinitely"),
         ),
         setting(
             "health_check",
@@ -319,8 +324,8 @@ const fn node_group(own: &NodeGroup) -> [Setting; 7] {
     ]
 }
 
-const OFF: &str = "rollproof's choice: off, so that automatic replacement does not shorten injected faults; real Auto \
-    Scaling groups enable it";
+const OFF: &str = "rollproof's choice: instance health checks are off, so that automatic replacement does not shorten \
+                   injected faults; real Auto Scaling groups enable them";
 
 static AUTO_SCALING_GROUP: Section = Section {
     entry: &table(
@@ -337,8 +342,8 @@ static AUTO_SCALING_GROUP: Section = Section {
 };
 static AUTO_SCALING_GROUP_SETTINGS: [Setting; 7] = auto_scaling((
     "false",
-    "rollproof's choice: off, because this preset also models other tools' node groups; real Auto Scaling groups \
-     rebalance zones",
+    "rollproof's choice: zone rebalancing is off, because this preset also models other tools' node groups; real \
+     Auto Scaling groups rebalance zones",
 ));
 static MANAGED_NODE_GROUP_SETTINGS: [Setting; 7] = auto_scaling(("true", REBALANCES));
 const fn auto_scaling(rebalance: (&'static str, &'static str)) -> [Setting; 7] {
@@ -380,7 +385,9 @@ static INSTANCE_GROUP: Section = Section {
 static INSTANCE_GROUP_SETTINGS: [Setting; 7] = node_group(&NodeGroup {
     fallback: ("false", "GKE: each instance group launches instances only in its own zone"),
     retry: "\"15s\"",
-    retry_source: estimate!("managed instance groups retry with exponential backoff, starting with short delays"),
+    retry_source: estimate!(
+        "managed instance groups retry a failed launch with exponential backoff, starting with short delays"
+    ),
     scale_in: (
         "\"newest\"",
         estimate!("the scale-in order of managed instance groups is not documented; GKE selects the instance itself"),
@@ -417,7 +424,7 @@ static ZONE_CAPACITY_SETTING: [Setting; 1] = [count(
     (1, 100_000),
     "10",
     "Maximum number of the node group's instances that the cloud has capacity for in each zone.",
-    "rollproof's choice: clouds publish no capacity figure, so capacity is unlimited unless configured",
+    "rollproof's choice: a zone's capacity is unlimited unless configured, because clouds publish no figure for it",
 )];
 
 /// `[cluster.cloud]`.
@@ -441,5 +448,5 @@ static QUOTA_SETTING: [Setting; 1] = [count(
     "10",
     "Maximum number of instances that the cloud account can run at once, including control-plane nodes and instances \
      that are still shutting down.",
-    "rollproof's choice: quotas differ between accounts, so there is none unless configured",
+    "rollproof's choice: there is no instance quota unless configured, because quotas differ between cloud accounts",
 )];

@@ -20,7 +20,8 @@ pub(super) static PROBE_CLIENT: Section = Section {
     ),
     optionals: &[&IN_FLIGHT_MAX, &UNTIL],
 };
-const OURS: &str = "rollproof's choice: synthetic probes have no upstream default";
+const OURS: &str =
+    "rollproof's choice: this default is arbitrary, because no real tool defines one for a synthetic probe";
 static PROBE_CLIENT_SETTINGS: [Setting; 5] = [
     period("interval", "\"50ms\"", "How long the synthetic probe sleeps between requests.", OURS),
     dist(
@@ -40,7 +41,7 @@ static PROBE_CLIENT_SETTINGS: [Setting; 5] = [
         "timeout",
         "\"10s\"",
         "Time after which an unanswered synthetic probe request counts as failed.",
-        estimate!("longer than etcd's own 7 s request timeout"),
+        estimate!("a synthetic probe's timeout is longer than etcd's own 7 s request timeout"),
     ),
     span("from", "\"0s\"", "Time at which the synthetic probe starts, from the start of the run.", OURS),
 ];

@@ -109,5 +109,5 @@ const IMAGE: Setting = setting(
     Kind::Choice(&["good", "never-ready"]),
     "\"good\"",
     "Image in the workload's first rollout: `good` behaves like the old image; `never-ready` never opens its port.",
-    "rollproof's choice: a working image unless configured otherwise",
+    "rollproof's choice: a rollout uses a working image unless the scenario says otherwise",
 );

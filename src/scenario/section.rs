@@ -25,7 +25,7 @@ pub(super) struct Optional {
 
 impl Optional {
     /// Placeholder for the description of `entry`. Users see the description of the setting inside it instead.
-    pub(super) const ABOUT: &str = "Holds one optional setting.";
+    pub(super) const ABOUT: &str = "A table of the scenario file that holds a single optional setting.";
 
     /// The key.
     pub(super) fn key(&self) -> &'static str {

@@ -156,10 +156,11 @@ fn a_resolved_default_names_its_source() {
         "election = \"1s\"  # default: etcd embed/config.go",
         "version.from = \"3.3.10\"  # default: kubernetes cmd/kubeadm/app/constants/constants.go: kubeadm's \
          etcd version for this Kubernetes version",
-        "node_monitor_grace = \"by-version\"  # default: kubernetes PR 126287: 40 s before 1.32, 50 s since",
+        "node_monitor_grace = \"by-version\"  # default: kubernetes PR 126287: the node monitor grace period is 40 s \
+         before 1.32, and 50 s since",
         "replicas = 4",
         "preset = \"elb-classic\"",
-        "liveness = \"none\"  # default: kubernetes: not set unless the manifest defines it",
+        "liveness = \"none\"  # default: kubernetes: a workload has this feature only if its manifests define it",
     ] {
         assert!(text.lines().any(|found| found == line), "{line} in:\n{text}");
     }

@@ -155,7 +155,7 @@ fn place(lower: &mut Lower<'_>, item: &Item<'_>, via: Option<AppId>, known: &Kno
         }
         Some(_) | None => {
             let message = format!("`{}` cannot be \"{text}\"", item.path());
-            let help = "use \"pool:NAME\", \"app:NAME\" or \"outside\"";
+            let help = "say where the clients run: use \"pool:NAME\", \"app:NAME\" or \"outside\"";
             problems.report(Problem::error(code::VALUE, message, item.place()).help(help));
             None
         }

@@ -14,7 +14,7 @@ pub(super) static GROUP: Section = Section {
     ),
     optionals: &[&RETRY_BUDGET],
 };
-const OURS: &str = "rollproof's choice: the simplest client behaviour";
+const OURS: &str = "rollproof's choice: clients default to the simplest behaviour";
 static GROUP_SETTINGS: [Setting; 11] = [
     setting(
         "connections",
@@ -59,13 +59,14 @@ static GROUP_SETTINGS: [Setting; 11] = [
         Kind::Choice(&["constant", "poisson"]),
         "\"poisson\"",
         "Request arrival pattern: `constant` uses equal intervals; `poisson` uses independent random intervals.",
-        "rollproof's choice: Poisson arrivals model many independent clients",
+        "rollproof's choice: requests arrive as a Poisson process, because that models many independent clients",
     ),
     period(
         "timeout",
         "\"5s\"",
         "Client timeout for a request or a connection attempt.",
-        "rollproof's choice: Go's HTTP client has no default timeout, and callers typically set a few seconds",
+        "rollproof's choice: the client timeout is 5 s, because Go's HTTP client has no default and callers \
+         typically set a few seconds",
     ),
     count(("retries", "tries"), (0, 100), "0", "Maximum number of times that a client retries a failed request.", OURS),
     span(
@@ -87,7 +88,8 @@ static GROUP_SETTINGS: [Setting; 11] = [
         "\"interval\"",
         "How requests are simulated: `interval` counts them in aggregate between cluster state changes; \
          `per-request` simulates each one.",
-        "rollproof's choice: aggregate counting gives the same distribution and is faster",
+        "rollproof's choice: requests are counted in aggregate, because that is faster than simulating each one and \
+         gives the same distribution",
     ),
 ];
 static RETRY_BUDGET: Optional = Optional {
@@ -114,7 +116,12 @@ pub(super) static WAVE: Section = Section {
     optionals: &[],
 };
 static WAVE_SETTINGS: [Setting; 2] = [
-    period("period", "\"24h\"", "Length of one full traffic cycle.", "rollproof's choice: a daily cycle"),
+    period(
+        "period",
+        "\"24h\"",
+        "Length of one full traffic cycle.",
+        "rollproof's choice: the request rate varies in a daily cycle",
+    ),
     setting(
         "amplitude",
         Kind::Ratio,

@@ -28,7 +28,7 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
         "\"validating\"",
         "Type of admission webhook. Mutating webhooks are called first, one at a time; validating webhooks are then \
          called in parallel.",
-        "rollproof's choice: validating webhooks are more common",
+        "rollproof's choice: a webhook is validating by default, because that type is more common",
     ),
     setting(
         "failure_policy",

@@ -23,7 +23,7 @@ impl<T: Ord + Copy> Central<T> {
     /// By exchangeability, a new value lies between the i-th and the j-th of N with chance at least (j - i) / (N + 1)
     /// when the ends count and at most that when they do not, whatever the law.
     pub fn of(ascending: &[T], share: Ratio) -> Option<Central<T>> {
-        debug_assert!(ascending.is_sorted(), "values must be sorted in ascending order");
+        debug_assert!(ascending.is_sorted(), "the sample values are not sorted in ascending order");
         let last = ascending.len().checked_sub(1)?;
         let outside = u64::from(Ratio::ONE.ppm().saturating_sub(share.ppm()));
         let cut = (last as u64 * outside / (2 * u64::from(Ratio::ONE.ppm()))) as usize;

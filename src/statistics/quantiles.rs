@@ -10,7 +10,7 @@ const WHOLE: u128 = 1_000_000;
 /// The quantile `p` of values in ascending order, exact in integers and rounded to the nearest; halves go up.
 /// `None` for no values.
 pub fn of_integers(ascending: &[u64], p: Ratio) -> Option<u64> {
-    debug_assert!(ascending.is_sorted(), "values must be sorted in ascending order");
+    debug_assert!(ascending.is_sorted(), "the sample values are not sorted in ascending order");
     let last = ascending.len().checked_sub(1)?;
     let place = last as u128 * u128::from(p.ppm()).min(WHOLE);
     let (below, part) = ((place / WHOLE) as usize, place % WHOLE);
@@ -27,7 +27,7 @@ pub fn of_spans(ascending: &[Span], p: Ratio) -> Option<Span> {
 
 /// The quantile `p` of values in ascending order. `None` for no values.
 pub fn of_floats(ascending: &[f64], p: Ratio) -> Option<f64> {
-    debug_assert!(ascending.is_sorted(), "values must be sorted in ascending order");
+    debug_assert!(ascending.is_sorted(), "the sample values are not sorted in ascending order");
     let last = ascending.len().checked_sub(1)?;
     let place = last as u128 * u128::from(p.ppm()).min(WHOLE);
     let (below, part) = ((place / WHOLE) as usize, place % WHOLE);

@@ -28,17 +28,16 @@ pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
 static ROLLING: Entry = Entry {
     name: "aks-rolling",
     about: "AKS rolling upgrade: adds buffer (surge) nodes, then drains and reimages the old nodes in place.",
-    details: "AKS rejects the upgrade if any PodDisruptionBudget (PDB) has maxUnavailable = 0, unless `force_upgrade` \
-              is set. Otherwise it upgrades the managed control plane, then all node pools in parallel.\n\n\
-              Each pool first gets `max_surge` buffer nodes at the new version. If the cloud lacks capacity for all of \
-              them, the upgrade fails immediately; for nodes of Kubernetes 1.35 and later it fails only if not even \
-              one can be added. AKS then takes the same number of old nodes at a time: it cordons and drains them, \
-              waits for the soak time, reimages them under the same names and uncordons them. Reimaged nodes receive \
-              the pods of the next nodes, so a pod may be evicted twice. Finally the buffer nodes are cordoned, \
-              drained and deleted.\n\n\
-              If a drain times out, `undrainable_node_behavior` applies: Schedule stops the upgrade; Cordon leaves the \
-              node cordoned, keeps a buffer node in its place and continues. Nodes that the cluster autoscaler deletes \
-              during the upgrade are skipped.",
+    details: "AKS rejects a rolling upgrade if any PodDisruptionBudget (PDB) has maxUnavailable = 0, unless \
+         `force_upgrade` is set. Otherwise it upgrades the managed control plane, then all node pools in \
+         parallel.\n\nEach pool first gets `max_surge` buffer nodes at the new version. If the cloud lacks capacity \
+         for all of them, the upgrade fails immediately; for nodes of Kubernetes 1.35 and later it fails only if not \
+         even one can be added. AKS then takes the same number of old nodes at a time: it cordons and drains them, \
+         waits for the soak time, reimages them under the same names and uncordons them. Reimaged nodes receive the \
+         pods of the next nodes, so a pod may be evicted twice. Finally the buffer nodes are cordoned, drained and \
+         deleted.\n\nIf a drain times out, `undrainable_node_behavior` applies: Schedule stops the upgrade; Cordon \
+         leaves the node cordoned, keeps a buffer node in its place and continues. Nodes that the cluster autoscaler \
+         deletes during the upgrade are skipped.",
     settings: &ROLLING_SETTINGS,
     sources: ROLLING_SOURCES,
 };
@@ -47,14 +46,14 @@ static BLUE_GREEN: Entry = Entry {
     name: "aks-blue-green",
     about: "AKS blue-green upgrade: doubles each node pool and drains the old nodes in batches. You can roll back \
             until the final soak ends.",
-    details: "AKS rejects the upgrade if any PodDisruptionBudget has maxUnavailable = 0. Otherwise it upgrades the \
-              managed control plane, then all node pools in parallel.\n\n\
-              In each pool, the old (blue) nodes are cordoned before the same number of new (green) nodes is added, so \
-              new pods stay Pending until green nodes are Ready. Blue nodes are drained in batches, with a soak after \
-              each batch, and are deleted after the final soak. A drain that times out fails the upgrade.\n\n\
-              `rollback_after` simulates an operator who aborts and rolls back during the final soak; `cancel_after` \
-              does the same during the drains. A rollback uncordons the blue nodes, then cordons, drains and deletes \
-              the green nodes. rollproof simulates green nodes as new members of the same node pool.",
+    details: "AKS rejects a blue-green upgrade if any PodDisruptionBudget has maxUnavailable = 0. Otherwise it \
+              upgrades the managed control plane, then all node pools in parallel.\n\nIn each pool, the old (blue) \
+              nodes are cordoned before the same number of new (green) nodes is added, so new pods stay Pending until \
+              green nodes are Ready. Blue nodes are drained in batches, with a soak after each batch, and are deleted \
+              after the final soak. A drain that times out fails the upgrade.\n\n`rollback_after` simulates an \
+              operator who aborts and rolls back during the final soak; `cancel_after` does the same during the \
+              drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes. \
+              rollproof simulates green nodes as new members of the same node pool.",
     settings: &BLUE_GREEN_SETTINGS,
     sources: &[PREVIEW, UNSATISFIABLE],
 };
@@ -135,7 +134,7 @@ pub(super) const ROLLING_OWN: [Setting; 9] = [
         SPAN,
         "\"0s\"",
         "Maximum time for a buffer node to become Ready before the upgrade fails. 0s waits indefinitely.",
-        "rollproof: AKS does not document a timeout",
+        "rollproof's choice: there is no time limit for a new node to become Ready, because AKS documents none",
     ),
 ];
 
@@ -175,7 +174,7 @@ static BLUE_GREEN_SETTINGS: [Setting; 7] = [
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the final soak starts. 0s disables the \
          rollback.",
-        "rollproof: no manual rollback unless the scenario schedules one",
+        "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
     ),
     setting(
         "cancel_after",
@@ -183,7 +182,7 @@ static BLUE_GREEN_SETTINGS: [Setting; 7] = [
         "\"0s\"",
         "Simulates an operator aborting and rolling back the upgrade this long after the first drain starts. 0s \
          disables the rollback.",
-        "rollproof: no manual rollback unless the scenario schedules one",
+        "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
     ),
 ];
 

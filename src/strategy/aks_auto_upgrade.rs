@@ -18,10 +18,10 @@ static ENTRY: Entry = Entry {
     name: "aks-auto-upgrade",
     about: "AKS auto-upgrade channels: like aks-rolling, but upgrades one node pool at a time and starts in the \
             maintenance window.",
-    details: "The upgrade starts unattended. The patch, stable and rapid channels upgrade the control plane and then \
-              each node pool in turn. They differ only in the version they select, which rollproof takes from the \
-              scenario. The node-image channel reimages only the nodes. If the maintenance window closes while a node \
-              pool is being upgraded, that pool is finished.",
+    details: "An AKS auto-upgrade starts unattended. The patch, stable and rapid channels upgrade the control plane \
+              and then each node pool in turn. They differ only in the version they select, which rollproof takes \
+              from the scenario. The node-image channel reimages only the nodes. If the maintenance window closes \
+              while a node pool is being upgraded, that pool is finished.",
     settings: &SETTINGS,
     sources: &[CHANNELS, WINDOWS, "AKS documentation, upgrade-aks-node-pools-rolling"],
 };

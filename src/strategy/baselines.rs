@@ -23,19 +23,19 @@ const fn entry(entry: &'static Entry, build: fn(&Values) -> Box<dyn super::Actor
     StrategyEntry { entry, build, target: Target::Needed, hides_etcd: false }
 }
 
-const OURS: &str = "rollproof: chosen to demonstrate an unsafe upgrade";
+const OURS: &str = "rollproof's choice: this default is meant to demonstrate an unsafe upgrade";
 const SKEW: &str =
     "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
 
 static IN_PLACE: Entry = Entry {
     name: "in-place-no-drain",
     about: "Unsafe example: upgrades every node in place without cordoning or draining it.",
-    details: "Upgrades the control-plane nodes, then the workers. The next node starts when the previous one is \
-              Ready.\n\n\
-              With `how = \"reboot\"`, each node reboots into the new version, which kills its pods. Their endpoints \
-              are removed only after the node has missed heartbeats for the node monitor grace period.\n\n\
-              With `how = \"kubelet\"`, new packages are installed and the kubelet restarts, as do the static pods on \
-              a control-plane node. Other pods keep running.",
+    details: "The in-place-no-drain strategy upgrades the control-plane nodes, then the workers, without draining \
+              them. The next node starts when the previous one is Ready.\n\nWith `how = \"reboot\"`, each node \
+              reboots into the new version, which kills its pods. Their endpoints are removed only after the node has \
+              missed heartbeats for the node monitor grace period.\n\nWith `how = \"kubelet\"`, new packages are \
+              installed and the kubelet restarts, as do the static pods on a control-plane node. Other pods keep \
+              running.",
     settings: &IN_PLACE_SETTINGS,
     sources: &[SKEW],
 };
@@ -55,9 +55,9 @@ static IN_PLACE_SETTINGS: [Setting; 3] = [
 static BANG: Entry = Entry {
     name: "big-bang",
     about: "Unsafe example: terminates all nodes of a node group at once and lets the group launch replacements.",
-    details: "Terminates all control-plane nodes together, then all nodes of each worker group together, without \
-              cordoning, draining or validating the cluster first. etcd has no quorum until the replacement \
-              control-plane nodes are up; its data survives on its volumes.",
+    details: "The big-bang strategy terminates all control-plane nodes together, then all nodes of each worker group \
+         together, without cordoning, draining or validating the cluster first. etcd has no quorum until the \
+         replacement control-plane nodes are up; its data survives on its volumes.",
     settings: &BANG_SETTINGS,
     sources: &["kops issue 7315: control-plane nodes replaced a second apart, without drains or validation"],
 };
@@ -76,8 +76,9 @@ static BANG_SETTINGS: [Setting; 2] = [
 static PARALLEL: Entry = Entry {
     name: "masters-parallel",
     about: "Unsafe example: replaces several control-plane nodes at a time, then workers one at a time.",
-    details: "Each node is cordoned, drained and terminated, and its replacement must become Ready. Replacing two of \
-              three control-plane nodes at a time always breaks etcd quorum.",
+    details: "The masters-parallel strategy replaces several control-plane nodes at once. Each node is cordoned, \
+              drained and terminated, and its replacement must become Ready. Replacing two of three control-plane \
+              nodes at a time always breaks etcd quorum.",
     settings: &PARALLEL_SETTINGS,
     sources: &["etcd documentation, FAQ: \"What is failure tolerance?\""],
 };
@@ -89,8 +90,8 @@ static DELETE: Entry = Entry {
     name: "delete-drain",
     about: "Unsafe example: drains nodes by deleting pods instead of evicting them, which bypasses \
             PodDisruptionBudgets.",
-    details: "Runs `kubectl drain --disable-eviction` on one node at a time, control-plane nodes first. The node is \
-              then terminated, and its replacement must become Ready.",
+    details: "The delete-drain strategy runs `kubectl drain --disable-eviction` on one node at a time, control-plane \
+         nodes first. The node is then terminated, and its replacement must become Ready.",
     settings: &DELETE_SETTINGS,
     sources: &["kubectl pkg/cmd/drain/drain.go, --disable-eviction"],
 };

@@ -33,21 +33,20 @@ static ENTRY: Entry = Entry {
     name: "cluster-api",
     about: "Cluster API: replaces control-plane nodes one at a time after preflight checks, then rolls each \
             MachineDeployment. Waits indefinitely by default.",
-    details: "With `control_plane_max_surge = 1`, a new control-plane node joins first, in the zone of the node it \
-              replaces. kubeadm adds its etcd member as a voter up to Kubernetes 1.28, and as a learner that is later \
-              promoted from 1.29. Preflight checks run every 15 s, with no timeout, until every control-plane Machine, \
-              static pod and etcd member is healthy.\n\n\
-              One old node is then removed. If it is the etcd leader, leadership moves to the newest node. The node is \
-              cordoned and drained, with retries every 20 s. Its etcd member is removed once the other members have a \
-              healthy majority without it (checked every 30 s, with no timeout), and only then is the Machine deleted. \
-              The number of healthy etcd voters therefore never drops below the control plane's replica count. With \
-              `control_plane_max_surge = 0`, the old node is removed first, so etcd has one voter fewer until the new \
-              node has joined.\n\n\
-              Each MachineDeployment then rolls like a Deployment: up to `max_surge` new Machines are created and must \
-              be Ready for `min_ready_seconds`, then an old one is cordoned and drained. Drains have no timeout unless \
-              `node_drain_timeout` is set; when it expires, the Machine is deleted with its remaining pods. A blocked \
-              upgrade waits; it is never aborted or rolled back.\n\n\
-              Not simulated: remediation by a MachineHealthCheck.",
+    details: "Cluster API replaces control-plane nodes one at a time. With `control_plane_max_surge = 1`, a new \
+         control-plane node joins first, in the zone of the node it replaces. kubeadm adds its etcd member as a \
+         voter up to Kubernetes 1.28, and as a learner that is later promoted from 1.29. Preflight checks run every \
+         15 s, with no timeout, until every control-plane Machine, static pod and etcd member is healthy.\n\nOne old \
+         node is then removed. If it is the etcd leader, leadership moves to the newest node. The node is cordoned \
+         and drained, with retries every 20 s. Its etcd member is removed once the other members have a healthy \
+         majority without it (checked every 30 s, with no timeout), and only then is the Machine deleted. The number \
+         of healthy etcd voters therefore never drops below the control plane's replica count. With \
+         `control_plane_max_surge = 0`, the old node is removed first, so etcd has one voter fewer until the new \
+         node has joined.\n\nEach MachineDeployment then rolls like a Deployment: up to `max_surge` new Machines are \
+         created and must be Ready for `min_ready_seconds`, then an old one is cordoned and drained. Drains have no \
+         timeout unless `node_drain_timeout` is set; when it expires, the Machine is deleted with its remaining \
+         pods. A blocked upgrade waits; it is never aborted or rolled back.\n\nNot simulated: remediation by a \
+         MachineHealthCheck.",
     settings: &SETTINGS,
     sources: &[
         "cluster-api core/reconcilers/machinedeployment, machine, machineset",

@@ -21,12 +21,12 @@ static ENTRY: Entry = Entry {
     name: "eks-auto",
     about: "EKS Auto Mode: replaces drifted nodes after the control-plane upgrade. PodDisruptionBudgets can delay a \
             node's removal by at most 24 hours by default.",
-    details: "EKS upgrades the managed control plane first, as in eks-managed; the API stays available. All NodePools \
-              are then upgraded in parallel, as in karpenter-drift: each stays within its disruption budget, and a \
-              replacement is launched before a node is removed.\n\n\
-              Auto Mode NodePools have a terminationGracePeriod, so a node is replaced even if a PodDisruptionBudget \
-              blocks eviction of one of its pods. That pod is deleted early enough for its own termination grace \
-              period to end with the node's. The maximum node lifetime of 21 days has no effect during an upgrade.",
+    details: "EKS Auto Mode upgrades the managed control plane first, as in eks-managed; the API stays available. All \
+         NodePools are then upgraded in parallel, as in karpenter-drift: each stays within its disruption budget, \
+         and a replacement is launched before a node is removed.\n\nAuto Mode NodePools have a \
+         terminationGracePeriod, so a node is replaced even if a PodDisruptionBudget blocks eviction of one of its \
+         pods. That pod is deleted early enough for its own termination grace period to end with the node's. The \
+         maximum node lifetime of 21 days has no effect during an upgrade.",
     settings: &SETTINGS,
     sources: &[
         "EKS user guide, \"Update existing cluster to new Kubernetes version\", considerations for Auto Mode",

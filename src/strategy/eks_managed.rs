@@ -54,10 +54,10 @@ static MINIMAL: Entry = Entry {
     name: "eks-managed-minimal",
     about: "EKS managed node groups with updateStrategy MINIMAL: terminates old nodes before launching replacements, \
             and adds no extra nodes.",
-    details: "Like eks-managed, but the node group does not grow. EKS cordons, drains and terminates `max_unavailable` \
-              nodes at a time, and the group launches their replacements. rollproof does not wait for a replacement to \
-              become Ready before draining the next node, because the EKS API reference does not guarantee that EKS \
-              does.",
+    details: "The MINIMAL update strategy of EKS managed node groups works like eks-managed, but the node group does \
+              not grow. EKS cordons, drains and terminates `max_unavailable` nodes at a time, and the group launches \
+              their replacements. rollproof does not wait for a replacement to become Ready before draining the next \
+              node, because the EKS API reference does not guarantee that EKS does.",
     settings: &SETTINGS,
     sources: SOURCES,
 };
@@ -78,8 +78,8 @@ pub(super) const CONTROL_PLANE_TIMEOUT: Setting = setting(
     SPAN,
     "\"20m\"",
     "Maximum time for a new API server to become healthy before EKS reverts the control plane to the old version.",
-    "rollproof: an estimate; EKS user guide, \"Update existing cluster\", describes the health check but gives no \
-     timeout",
+    "rollproof's estimate of how long EKS waits for a new API server: the EKS user guide, \"Update existing \
+     cluster\", describes the health check but gives no timeout",
 );
 
 static SETTINGS: [Setting; 7] = [
@@ -120,7 +120,8 @@ static SETTINGS: [Setting; 7] = [
         SPAN,
         "\"15m\"",
         "Maximum time for new nodes to become Ready before the update fails with NodeCreationFailure.",
-        "rollproof: an estimate; the EKS user guide describes the failure but gives no timeout",
+        "rollproof's estimate of how long EKS waits for new nodes: the EKS user guide describes NodeCreationFailure \
+         but gives no timeout",
     ),
 ];
 

@@ -31,16 +31,15 @@ static ENTRY: Entry = Entry {
     name: "gardener-mcm",
     about: "Gardener: rolls all worker pools in parallel, adding new nodes first. Pods that are not evicted within two \
             hours are force-deleted.",
-    details: "The control plane runs in another cluster, and its replicas are replaced one at a time. A patch upgrade \
-              replaces no nodes: each node's agent installs the new kubelet within five minutes.\n\n\
-              A minor version upgrade replaces all nodes, in all worker pools in parallel. Old nodes get a \
-              PreferNoSchedule taint. Up to `max_surge` new Machines are created first; one that is not Ready within \
-              `machine_creation_timeout` is replaced. An old node is then cordoned and drained, and rejected evictions \
-              are retried every 20 s. After `max_evict_retries` retries, or when `machine_drain_timeout` expires, the \
-              remaining pods are deleted with a grace period of 0, bypassing PodDisruptionBudgets. The drain does not \
-              wait for their preStop hooks, and up to Kubernetes 1.21 the hooks do not run.\n\n\
-              Not simulated: Gardener evicts pods with volumes one at a time; rollproof evicts them like any other \
-              pod.",
+    details: "With Gardener, the control plane runs in another cluster, and its replicas are replaced one at a time. A \
+         patch upgrade replaces no nodes: each node's agent installs the new kubelet within five minutes.\n\nA minor \
+         version upgrade replaces all nodes, in all worker pools in parallel. Old nodes get a PreferNoSchedule \
+         taint. Up to `max_surge` new Machines are created first; one that is not Ready within \
+         `machine_creation_timeout` is replaced. An old node is then cordoned and drained, and rejected evictions \
+         are retried every 20 s. After `max_evict_retries` retries, or when `machine_drain_timeout` expires, the \
+         remaining pods are deleted with a grace period of 0, bypassing PodDisruptionBudgets. The drain does not \
+         wait for their preStop hooks, and up to Kubernetes 1.21 the hooks do not run.\n\nNot simulated: Gardener \
+         evicts pods with volumes one at a time; rollproof evicts them like any other pod.",
     settings: &SETTINGS,
     sources: &[
         "gardener/machine-controller-manager pkg/util/provider/drain/drain.go",

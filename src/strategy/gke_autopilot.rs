@@ -21,13 +21,12 @@ static ENTRY: Entry = Entry {
     name: "gke-autopilot",
     about: "GKE Autopilot: surge-upgrades up to 20 nodes of a group at a time. Respects PodDisruptionBudgets for one \
             hour and grace periods for ten minutes.",
-    details: "GKE upgrades the managed control plane first, one replica at a time. It then upgrades one group of \
-              similar nodes at a time; rollproof treats each node pool as one group. For each old node, a new node is \
-              created and must become Ready. The old node is then cordoned, excluded from load balancers, drained and \
-              deleted.\n\n\
-              A pod's termination grace period is capped at ten minutes, or 25 seconds on Spot nodes. Pods that a \
-              PodDisruptionBudget still protects after one hour are deleted. GKE decides how many nodes to upgrade at \
-              a time, up to 20; rollproof uses `nodes_at_once`. Nothing is rolled back.",
+    details: "GKE Autopilot upgrades the managed control plane first, one replica at a time. It then upgrades one \
+              group of similar nodes at a time; rollproof treats each node pool as one group. For each old node, a \
+              new node is created and must become Ready. The old node is then cordoned, excluded from load balancers, \
+              drained and deleted.\n\nA pod's termination grace period is capped at ten minutes, or 25 seconds on \
+              Spot nodes. Pods that a PodDisruptionBudget still protects after one hour are deleted. GKE decides how \
+              many nodes to upgrade at a time, up to 20; rollproof uses `nodes_at_once`. Nothing is rolled back.",
     settings: &SETTINGS,
     sources: &[DOC, LEAVES],
 };

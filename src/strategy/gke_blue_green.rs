@@ -21,15 +21,15 @@ static ENTRY: Entry = Entry {
     name: "gke-blue-green",
     about: "GKE blue-green upgrade: doubles each node pool, drains the old nodes in batches, and keeps them for an \
             hour so that you can roll back.",
-    details: "GKE upgrades the managed control plane first, then one node pool at a time. It creates one new (green) \
-              node for each old (blue) node, waits until all are Ready, and cordons all blue nodes. Blue nodes are \
-              excluded from load balancers and drained in batches, with a soak after each batch. PodDisruptionBudgets \
-              (PDBs) are respected for at most one hour. After the node pool soak, the blue nodes are deleted. A node \
-              pool upgrade continues when the maintenance window closes.\n\n\
-              `rollback_after` simulates an operator who cancels and rolls back during the node pool soak; \
-              `cancel_after` does the same during the drains. A rollback uncordons the blue nodes, then cordons, \
-              drains and deletes the green nodes, ignoring PDBs unless `respect_pdb` is set. rollproof simulates green \
-              nodes as new members of the same node pool.",
+    details: "In a blue-green upgrade, GKE upgrades the managed control plane first, then one node pool at a time. It \
+         creates one new (green) node for each old (blue) node, waits until all are Ready, and cordons all blue \
+         nodes. Blue nodes are excluded from load balancers and drained in batches, with a soak after each batch. \
+         PodDisruptionBudgets (PDBs) are respected for at most one hour. After the node pool soak, the blue nodes \
+         are deleted. A node pool upgrade continues when the maintenance window closes.\n\n`rollback_after` \
+         simulates an operator who cancels and rolls back during the node pool soak; `cancel_after` does the same \
+         during the drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes, \
+         ignoring PDBs unless `respect_pdb` is set. rollproof simulates green nodes as new members of the same node \
+         pool.",
     settings: &SETTINGS,
     sources: &[
         "GKE documentation, \"Node upgrade strategies\", blue-green upgrades",
@@ -70,7 +70,7 @@ static SETTINGS: [Setting; 11] = [
         SPAN,
         "\"0s\"",
         "Maximum time for the new (green) nodes to become Ready before the upgrade fails. 0s waits indefinitely.",
-        "rollproof: GKE does not document a timeout",
+        "rollproof's choice: there is no time limit for new nodes to become Ready, because GKE documents none",
     ),
     setting(
         "rollback_after",
@@ -78,7 +78,7 @@ static SETTINGS: [Setting; 11] = [
         "\"0s\"",
         "Simulates an operator rolling back the upgrade this long after the node pool soak starts. 0s disables the \
          rollback.",
-        "rollproof: no manual rollback unless the scenario schedules one",
+        "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
     ),
     setting(
         "cancel_after",
@@ -86,7 +86,7 @@ static SETTINGS: [Setting; 11] = [
         "\"0s\"",
         "Simulates an operator cancelling and rolling back the upgrade this long after the first drain starts. 0s \
          disables the rollback.",
-        "rollproof: no manual rollback unless the scenario schedules one",
+        "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
     ),
     setting(
         "respect_pdb",

@@ -19,14 +19,13 @@ static ENTRY: Entry = Entry {
     name: "gke-surge",
     about: "GKE surge upgrade (GKE's default): adds new nodes, then drains old ones. Respects PodDisruptionBudgets for \
             at most one hour per node.",
-    details: "GKE upgrades the managed control plane first, one replica at a time in no defined order. In a zonal \
-              cluster, which has a single replica, the API is unavailable during this step.\n\n\
-              Node pools are then upgraded one at a time. Up to `max_surge` new nodes are created, each in the zone of \
-              the node it replaces, and must become Ready. Up to `max_surge` + `max_unavailable` old nodes at a time \
-              are cordoned, excluded from load balancers and drained, in no defined order. After `drain_limit`, the \
-              remaining pods are deleted regardless of PodDisruptionBudgets and the node is removed.\n\n\
-              When the maintenance window closes, nodes in progress are finished and the rest wait for the next \
-              window. Nothing is rolled back.",
+    details: "In a surge upgrade, GKE upgrades the managed control plane first, one replica at a time in no defined \
+         order. In a zonal cluster, which has a single replica, the API is unavailable during this step.\n\nNode \
+         pools are then upgraded one at a time. Up to `max_surge` new nodes are created, each in the zone of the \
+         node it replaces, and must become Ready. Up to `max_surge` + `max_unavailable` old nodes at a time are \
+         cordoned, excluded from load balancers and drained, in no defined order. After `drain_limit`, the remaining \
+         pods are deleted regardless of PodDisruptionBudgets and the node is removed.\n\nWhen the maintenance window \
+         closes, nodes in progress are finished and the rest wait for the next window. Nothing is rolled back.",
     settings: &SETTINGS,
     sources: &[
         "GKE documentation, \"Node upgrade strategies\"",
@@ -84,7 +83,7 @@ static SETTINGS: [Setting; 7] = [
         SPAN,
         "\"0s\"",
         "Maximum time for a new node to become Ready before the upgrade fails. 0s waits indefinitely.",
-        "rollproof: GKE does not document a timeout",
+        "rollproof's choice: there is no time limit for a new node to become Ready, because GKE documents none",
     ),
 ];
 

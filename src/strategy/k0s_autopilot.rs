@@ -24,12 +24,12 @@ static ENTRY: Entry = Entry {
     name: "k0s-autopilot",
     about: "k0s autopilot: updates controllers one at a time, then drains and updates workers. Drains are retried \
             indefinitely in two-minute attempts.",
-    details: "A controller is updated only when the API servers of all controllers answer /ready. It downloads the new \
-              k0s binary, and all its components restart together.\n\n\
-              Workers follow in no defined order, `workers_at_once` at a time across all node pools. Each worker \
-              downloads the binary, is cordoned and drained, restarts k0s without stopping its containers, and is \
-              uncordoned. A drain that exceeds two minutes is retried indefinitely while the node stays cordoned.\n\n\
-              Not simulated: controllers that also run workloads, which k0s drains like workers.",
+    details: "k0s autopilot updates a controller only when the API servers of all controllers answer /ready. The \
+         controller downloads the new k0s binary, and all its components restart together.\n\nWorkers follow in no \
+         defined order, `workers_at_once` at a time across all node pools. Each worker downloads the binary, is \
+         cordoned and drained, restarts k0s without stopping its containers, and is uncordoned. A drain that exceeds \
+         two minutes is retried indefinitely while the node stays cordoned.\n\nNot simulated: controllers that also \
+         run workloads, which k0s drains like workers.",
     settings: &SETTINGS,
     sources: &[
         DOC,
@@ -55,7 +55,7 @@ static SETTINGS: [Setting; 3] = [
         SPAN,
         "\"30s\"",
         "Time that a node takes to download the k0s binary.",
-        "rollproof: an estimate",
+        "rollproof's estimate of the time to download the k0s binary",
     ),
 ];
 

@@ -28,17 +28,16 @@ static ENTRY: Entry = Entry {
     name: "karpenter-drift",
     about: "Karpenter drift: replaces drifted nodes within the NodePool's disruption budget, launching each \
             replacement first. Retries indefinitely.",
-    details: "The managed control plane is upgraded first. All NodePools are then processed in parallel, each within \
-              its own disruption budget. Nodes that are not Ready count against that budget. Empty nodes are replaced \
-              first, then the others in list order. Unless terminationGracePeriod is set, Karpenter skips a node for \
-              as long as a PodDisruptionBudget (PDB) blocks eviction of one of its pods, and continues with other \
-              nodes.\n\n\
-              Karpenter taints a node and launches its replacement. If the replacement is not initialized within \
-              `command_timeout`, Karpenter removes the taint, keeps the replacement and retries the node later. \
-              Otherwise the node is removed from load balancers and drained, critical pods last. The drain has no \
-              timeout unless terminationGracePeriod is set. In that case, a pod blocked by a PDB is deleted early \
-              enough for its own termination grace period to end with the node's.\n\n\
-              rollproof launches one replacement per node, whereas Karpenter computes the capacity that the pods need.",
+    details: "Karpenter replaces drifted nodes after the managed control plane has been upgraded. All NodePools are \
+         processed in parallel, each within its own disruption budget. Nodes that are not Ready count against that \
+         budget. Empty nodes are replaced first, then the others in list order. Unless terminationGracePeriod is \
+         set, Karpenter skips a node for as long as a PodDisruptionBudget (PDB) blocks eviction of one of its pods, \
+         and continues with other nodes.\n\nKarpenter taints a node and launches its replacement. If the replacement \
+         is not initialized within `command_timeout`, Karpenter removes the taint, keeps the replacement and retries \
+         the node later. Otherwise the node is removed from load balancers and drained, critical pods last. The \
+         drain has no timeout unless terminationGracePeriod is set. In that case, a pod blocked by a PDB is deleted \
+         early enough for its own termination grace period to end with the node's.\n\nrollproof launches one \
+         replacement per node, whereas Karpenter computes the capacity that the pods need.",
     settings: &SETTINGS,
     sources: &[
         "karpenter pkg/controllers/disruption/{controller,drift,queue}.go",

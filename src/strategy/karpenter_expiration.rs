@@ -19,12 +19,12 @@ static ENTRY: Entry = Entry {
     name: "karpenter-expiration",
     about: "Karpenter expiration: deletes nodes older than expireAfter (720 h), ignoring NodePool disruption budgets. \
             Nodes of the same age expire together.",
-    details: "The managed control plane is upgraded first. Nodes then expire, and nodes that were launched together \
-              expire together. Each node is tainted and drained, critical pods last. The drain respects \
-              PodDisruptionBudgets (PDBs), but NodePool disruption budgets do not apply. Karpenter does not wait for a \
-              replacement node; it launches one for the pods that cannot be scheduled. Without terminationGracePeriod, \
-              a PDB that blocks an eviction keeps the node indefinitely.\n\n\
-              rollproof launches one replacement per node.",
+    details: "Karpenter replaces nodes as they expire, after the managed control plane has been upgraded. Nodes that \
+              were launched together expire together. Each node is tainted and drained, critical pods last. The drain \
+              respects PodDisruptionBudgets (PDBs), but NodePool disruption budgets do not apply. Karpenter does not \
+              wait for a replacement node; it launches one for the pods that cannot be scheduled. Without \
+              terminationGracePeriod, a PDB that blocks an eviction keeps the node indefinitely.\n\nrollproof \
+              launches one replacement per node.",
     settings: &SETTINGS,
     sources: &[EXPIRATION, "karpenter pkg/controllers/node/termination"],
 };

@@ -29,14 +29,14 @@ static ENTRY: Entry = Entry {
     name: "kubeadm",
     about: "kubeadm upgrade: upgrades control-plane nodes and then workers in place, one at a time, draining each node \
             before its kubelet upgrade.",
-    details: "On each control-plane node, kubeadm checks that the control plane is healthy and pulls the images. It \
-              then replaces the static pod manifests of etcd, kube-apiserver, kube-controller-manager and \
-              kube-scheduler in turn. Each pod must become Ready within `upgrade_manifests`; otherwise kubeadm \
-              restores this node's manifests and fails. kubeadm does not move etcd leadership first, and the local API \
-              server keeps its clients while its etcd member is down.\n\n\
-              Then, on every node, the operator follows the Kubernetes documentation: cordon, drain, upgrade the \
-              kubelet, wait for Ready, uncordon.\n\n\
-              Not simulated: kubeadm's upgrade of the kube-proxy and cluster DNS add-ons.",
+    details: "kubeadm upgrades one control-plane node at a time. On each, it checks that the control plane is healthy \
+              and pulls the images. It then replaces the static pod manifests of etcd, kube-apiserver, \
+              kube-controller-manager and kube-scheduler in turn. Each pod must become Ready within \
+              `upgrade_manifests`; otherwise kubeadm restores this node's manifests and fails. kubeadm does not move \
+              etcd leadership first, and the local API server keeps its clients while its etcd member is \
+              down.\n\nThen, on every node, the operator follows the Kubernetes documentation: cordon, drain, upgrade \
+              the kubelet, wait for Ready, uncordon.\n\nNot simulated: kubeadm's upgrade of the kube-proxy and \
+              cluster DNS add-ons.",
     settings: &SETTINGS,
     sources: &[
         "kubernetes cmd/kubeadm/app/phases/upgrade/staticpods.go, health.go, policy.go",
@@ -84,7 +84,7 @@ static SETTINGS: [Setting; 10] = [
         SPAN,
         "\"20s\"",
         "Time taken to install the new packages on a drained node.",
-        "rollproof: an estimate",
+        "rollproof's estimate of the time to install the Kubernetes packages on a node",
     ),
     setting(
         "kubelet_health_check",

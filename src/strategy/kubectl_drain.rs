@@ -32,10 +32,10 @@ const BUSIEST: &str = "busiest";
 static ENTRY: Entry = Entry {
     name: "kubectl-drain",
     about: "kubectl drain: cordons the selected nodes and evicts their pods. Upgrades nothing.",
-    details: "Cordons all nodes listed in `nodes`, then drains them one at a time. All pods of a node are evicted in \
-              parallel, and rejected evictions (HTTP 429) are retried every 5 s. kubectl checks every second whether \
-              the pods have been deleted, and exits when all are. The nodes stay cordoned. Nothing is upgraded, \
-              regardless of `cluster.version.to`.",
+    details: "The kubectl-drain strategy cordons all nodes listed in `nodes`, then drains them one at a time. All \
+              pods of a node are evicted in parallel, and rejected evictions (HTTP 429) are retried every 5 s. \
+              kubectl checks every second whether the pods have been deleted, and exits when all are. The nodes stay \
+              cordoned. Nothing is upgraded, regardless of `cluster.version.to`.",
     settings: &[
         START,
         COMMAND_TIME,
@@ -48,7 +48,8 @@ static ENTRY: Entry = Entry {
             kind: Kind::Text,
             default: "\"busiest\"",
             unit: "",
-            source: "rollproof: draining an empty node would test nothing",
+            source: "rollproof's choice: the node with the most pods is drained by default, because draining an empty \
+                 node would test nothing",
         },
         Setting {
             key: "drain_timeout",

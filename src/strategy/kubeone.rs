@@ -22,12 +22,12 @@ static ENTRY: Entry = Entry {
     name: "kubeone",
     about: "KubeOne: drains and upgrades control-plane nodes with kubeadm, 30 s apart, then rolls the \
             MachineDeployments. Worker drains are abandoned after two hours.",
-    details: "Simulates `kubeone apply --upgrade-machine-deployments`. Each control-plane node is cordoned and \
-              drained, with no timeout. kubeadm then replaces its static pods, the kubelet restarts and the node is \
-              uncordoned. KubeOne waits 30 s and starts the next node without a further health check.\n\n\
-              Every MachineDeployment then rolls like a Deployment: new Machines are created first, then old ones are \
-              cordoned and drained. If PodDisruptionBudgets block a drain for `skip_eviction_after`, the Machine is \
-              deleted with its remaining pods.",
+    details: "The kubeone strategy simulates `kubeone apply --upgrade-machine-deployments`. Each control-plane node is \
+         cordoned and drained, with no timeout. kubeadm then replaces its static pods, the kubelet restarts and the \
+         node is uncordoned. KubeOne waits 30 s and starts the next node without a further health check.\n\nEvery \
+         MachineDeployment then rolls like a Deployment: new Machines are created first, then old ones are cordoned \
+         and drained. If PodDisruptionBudgets block a drain for `skip_eviction_after`, the Machine is deleted with \
+         its remaining pods.",
     settings: &SETTINGS,
     sources: &[
         "kubermatic/kubeone pkg/tasks/{upgrade_leader,upgrade_follower,machine_deployments}.go, pkg/nodeutils/drain.go",
@@ -48,7 +48,7 @@ static SETTINGS: [Setting; 5] = [
         SPAN,
         "\"20s\"",
         "Time taken to install the new packages on a drained control-plane node.",
-        "rollproof: an estimate",
+        "rollproof's estimate of the time to install the Kubernetes packages on a node",
     ),
     setting(
         "max_surge",

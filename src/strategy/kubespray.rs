@@ -27,19 +27,18 @@ static ENTRY: Entry = Entry {
     name: "kubespray",
     about: "Kubespray upgrade playbook: drains and upgrades control-plane nodes one at a time, then workers in \
             batches, all in place.",
-    details: "Each control-plane node is cordoned and drained. Its kubelet restarts at the new version before kubeadm \
-              replaces the manifests of kube-apiserver, kube-controller-manager and kube-scheduler. In between, the \
-              kubelet is newer than its API server, which violates the version skew policy in a minor version upgrade. \
-              The network plugin play runs next; rollproof simulates only its duration.\n\n\
-              Workers are then upgraded in batches, across all node pools. Each batch finishes before the next starts. \
-              Ansible runs each task on the whole batch: all its nodes are cordoned before any is drained, and none is \
-              uncordoned before the slowest is done.\n\n\
-              A failed drain is retried. Each attempt has its own timeout, and `drain_grace_period` overrides the \
-              pods' termination grace periods. By default, a node whose last attempt fails is uncordoned and the \
-              playbook stops on all nodes (any_errors_fatal). With `upgrade_node_fail_if_drain_fails = false`, the \
-              node is upgraded undrained instead.\n\n\
-              Not simulated: upgrades of the container engine and network plugins, playbook hooks, and the etcd \
-              upgrade (the playbook restarts all members at once when the etcd version changes).",
+    details: "Kubespray cordons and drains each control-plane node. The node's kubelet restarts at the new version \
+              before kubeadm replaces the manifests of kube-apiserver, kube-controller-manager and kube-scheduler. In \
+              between, the kubelet is newer than its API server, which violates the version skew policy in a minor \
+              version upgrade. The network plugin play runs next; rollproof simulates only its duration.\n\nWorkers \
+              are then upgraded in batches, across all node pools. Each batch finishes before the next starts. \
+              Ansible runs each task on the whole batch: all its nodes are cordoned before any is drained, and none \
+              is uncordoned before the slowest is done.\n\nA failed drain is retried. Each attempt has its own \
+              timeout, and `drain_grace_period` overrides the pods' termination grace periods. By default, a node \
+              whose last attempt fails is uncordoned and the playbook stops on all nodes (any_errors_fatal). With \
+              `upgrade_node_fail_if_drain_fails = false`, the node is upgraded undrained instead.\n\nNot simulated: \
+              upgrades of the container engine and network plugins, playbook hooks, and the etcd upgrade (the \
+              playbook restarts all members at once when the etcd version changes).",
     settings: &SETTINGS,
     sources: &[
         "kubespray playbooks/upgrade_cluster.yml",
@@ -117,7 +116,7 @@ static SETTINGS: [Setting; 13] = [
         SPAN,
         "\"60s\"",
         "Time that the playbook's tasks take on a node before its kubelet restarts.",
-        "rollproof: an estimate",
+        "rollproof's estimate of the time that the playbook's tasks take on a node",
     ),
     setting(
         "between_plays",
@@ -125,8 +124,8 @@ static SETTINGS: [Setting; 13] = [
         "\"2m\"",
         "Duration of the network plugin play, which runs after the control-plane nodes are upgraded and before the \
          workers.",
-        "rollproof: an estimate based on kubespray playbooks/upgrade_cluster.yml, roles network_plugin and \
-         policy_controller",
+        "rollproof's estimate of the network plugin play's duration: based on kubespray \
+         playbooks/upgrade_cluster.yml, roles network_plugin and policy_controller",
     ),
 ];
 

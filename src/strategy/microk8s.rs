@@ -19,10 +19,11 @@ pub static MICROK8S: StrategyEntry = StrategyEntry {
 static ENTRY: Entry = Entry {
     name: "microk8s",
     about: "MicroK8s manual upgrade: drains each node, refreshes its snap and uncordons it, control-plane nodes first.",
-    details: "A snap refresh stops a node's datastore, API server, controllers and kubelet together and restarts them \
-              at the new version. Containers keep running. Nodes are drained with `kubectl drain`, with no timeout \
-              unless `drain_timeout` is set. rollproof simulates the dqlite datastore as etcd.\n\n\
-              Not simulated: automatic refreshes by snapd, which do not drain and can hit all nodes at once.",
+    details: "MicroK8s is upgraded by a snap refresh, which stops a node's datastore, API server, controllers and \
+              kubelet together and restarts them at the new version. Containers keep running. Nodes are drained with \
+              `kubectl drain`, with no timeout unless `drain_timeout` is set. rollproof simulates the dqlite \
+              datastore as etcd.\n\nNot simulated: automatic refreshes by snapd, which do not drain and can hit all \
+              nodes at once.",
     settings: &SETTINGS,
     sources: &[MANUAL, "canonical/microk8s issue 1022 (automatic snap refreshes)"],
 };
@@ -45,7 +46,7 @@ static SETTINGS: [Setting; 5] = [
         SPAN,
         "\"30s\"",
         "Time that a node takes to download the snap before its services stop.",
-        "rollproof: an estimate",
+        "rollproof's estimate of the time to download the MicroK8s snap",
     ),
 ];
 

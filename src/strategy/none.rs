@@ -15,11 +15,15 @@ pub static NONE: StrategyEntry =
 static ENTRY: Entry = Entry {
     name: "none",
     about: "No upgrade: only observes the cluster until the simulated time limit.",
-    details: "Use this strategy to test faults or a workload's own rollout without an upgrade. The run lasts until \
-              `limits.horizon`, and all invariants are checked for that whole time. Nothing is upgraded, regardless of \
-              `cluster.version.to`. `start` only sets the point from which time is counted.",
-    settings: &[Setting { default: "\"0s\"", source: "rollproof: there is no upgrade to delay", ..START }],
-    sources: &["rollproof: built-in strategy that does not model a real tool"],
+    details: "Use the `none` strategy to test faults or a workload's own rollout without an upgrade. The run lasts \
+              until `limits.horizon`, and all invariants are checked for that whole time. Nothing is upgraded, \
+              regardless of `cluster.version.to`. `start` only sets the point from which time is counted.",
+    settings: &[Setting {
+        default: "\"0s\"",
+        source: "rollproof's choice: the start delay is 0s, because the `none` strategy performs no upgrade",
+        ..START
+    }],
+    sources: &["the `none` strategy is rollproof's own and does not model a real upgrade tool"],
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]

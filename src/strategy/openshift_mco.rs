@@ -28,15 +28,14 @@ static ENTRY: Entry = Entry {
     name: "openshift-mco",
     about: "OpenShift: updates the control-plane static pods, then drains and reboots the nodes of each \
             MachineConfigPool. Drains are retried indefinitely.",
-    details: "The Cluster Version Operator updates etcd, kube-apiserver, kube-controller-manager and kube-scheduler in \
-              turn. Each component is updated on all control-plane nodes, one node at a time.\n\n\
-              The control-plane and worker MachineConfigPools then update in parallel, zone by zone and oldest node \
-              first. Nodes that are not Ready count against `max_unavailable`. Each node is cordoned, drained, \
-              rebooted into the new image and uncordoned when Ready. Drain attempts last 90 s and repeat indefinitely: \
-              one minute apart for the first ten minutes, then five minutes apart. An alert fires after one hour. The \
-              etcd quorum guard allows only one control-plane node to be down at a time, regardless of \
-              `max_unavailable`.\n\n\
-              Not simulated: updating the node that runs the Machine Config Operator last.",
+    details: "OpenShift's Cluster Version Operator updates etcd, kube-apiserver, kube-controller-manager and \
+         kube-scheduler in turn. Each component is updated on all control-plane nodes, one node at a time.\n\nThe \
+         control-plane and worker MachineConfigPools then update in parallel, zone by zone and oldest node first. \
+         Nodes that are not Ready count against `max_unavailable`. Each node is cordoned, drained, rebooted into the \
+         new image and uncordoned when Ready. Drain attempts last 90 s and repeat indefinitely: one minute apart for \
+         the first ten minutes, then five minutes apart. An alert fires after one hour. The etcd quorum guard allows \
+         only one control-plane node to be down at a time, regardless of `max_unavailable`.\n\nNot simulated: \
+         updating the node that runs the Machine Config Operator last.",
     settings: &SETTINGS,
     sources: &[
         "openshift/machine-config-operator pkg/controller/{node,drain}",

@@ -17,7 +17,8 @@ static ENTRY: Entry = Entry {
     name: "plan",
     about: "Custom upgrade plan: define your own stages, each with its node groups, order, concurrency and the steps \
             to run on each node.",
-    details: "Stages run one after another. Each [[strategy.stage]] requires:\n\
+    details: "A custom upgrade plan consists of stages, which run one after another. \
+              Each [[strategy.stage]] requires:\n\
               \x20 groups: \"masters\" (control-plane nodes), \"workers\" (the node pools that the scenario \
               upgrades, in name order), \"workers-as-one\" (the same nodes as one group), \"all\" (control-plane \
               nodes, then node pools), \"everything\" (all of these as one group), or a list of node pool names\n\
@@ -111,7 +112,7 @@ static ENTRY: Entry = Entry {
               Not supported: changing instance sizes, and steps that act on individual pods. See \
               scenarios/own-plan.toml for an example.",
     settings: &SETTINGS,
-    sources: &["rollproof: the building blocks in src/strategy/machinery/plan.rs"],
+    sources: &["custom upgrade plans are rollproof's own; their steps are defined in src/strategy/machinery/plan.rs"],
 };
 
 static SETTINGS: [Setting; 5] = [
@@ -141,4 +142,5 @@ static SETTINGS: [Setting; 5] = [
     ),
 ];
 
-const OURS: &str = "rollproof: a default to replace with your own value";
+const OURS: &str = "rollproof's choice: this maintenance window default is only a placeholder, so set the value that \
+                    your cluster uses";

@@ -21,14 +21,13 @@ static ENTRY: Entry = Entry {
     name: "rancher",
     about: "Rancher provisioning (RKE2, K3s): upgrades control-plane nodes one at a time, then workers, all in place. \
             Does not drain by default.",
-    details: "Control-plane nodes are upgraded one at a time, because they all have the etcd role. Workers follow, \
-              `worker_concurrency` at a time across all node pools. An agent on each node installs the new version and \
-              restarts the service; containers keep running. On a K3s control-plane node, all components run in one \
-              process and restart together. On RKE2, the static pods whose version changes are replaced together.\n\n\
-              Unless `drain` is set, nodes are not even cordoned. With `drain`, each node is cordoned and drained \
-              first. A drain that times out is retried indefinitely; meanwhile the node stays cordoned and counts \
-              against the concurrency limit.\n\n\
-              Not simulated: drain hooks and Windows nodes.",
+    details: "Rancher upgrades control-plane nodes one at a time, because they all have the etcd role. Workers follow, \
+         `worker_concurrency` at a time across all node pools. An agent on each node installs the new version and \
+         restarts the service; containers keep running. On a K3s control-plane node, all components run in one \
+         process and restart together. On RKE2, the static pods whose version changes are replaced \
+         together.\n\nUnless `drain` is set, nodes are not even cordoned. With `drain`, each node is cordoned and \
+         drained first. A drain that times out is retried indefinitely; meanwhile the node stays cordoned and counts \
+         against the concurrency limit.\n\nNot simulated: drain hooks and Windows nodes.",
     settings: &SETTINGS,
     sources: &[
         "rancher/rancher pkg/capr/planner/planner.go: fullReconcile, calculateConcurrency",
@@ -101,7 +100,7 @@ static SETTINGS: [Setting; 9] = [
         SPAN,
         "\"60s\"",
         "Time that the agent on a node takes to install the new version.",
-        "rollproof: an estimate",
+        "rollproof's estimate of the time to install a new RKE2 or K3s version on a node",
     ),
 ];
 

@@ -28,14 +28,14 @@ static MANUAL: Entry = Entry {
     name: "blue-green-manual",
     about: "Manual blue-green upgrade: creates a second node pool, cordons all old nodes, drains them one at a time, \
             and deletes them after a soak.",
-    details: "Control-plane nodes are replaced one at a time. A new (green) node pool of the same size is then \
-              created. When all its nodes are Ready, every old (blue) node is cordoned, so that no pod is evicted \
-              twice. Blue nodes are drained one at a time with `kubectl drain`, with no timeout unless `drain_timeout` \
-              is set. Every workload must then be Ready, and the blue nodes are deleted after the soak.\n\n\
-              A failed drain or health check triggers a rollback: the blue nodes are uncordoned, and the green nodes \
-              are cordoned, drained and deleted. `rollback_after` simulates an operator who rolls back during the \
-              soak; `cancel_after` does the same during the drains. rollproof simulates green nodes as new members of \
-              the same node pool.",
+    details: "In a manual blue-green upgrade, control-plane nodes are replaced one at a time. A new (green) node pool \
+              of the same size is then created. When all its nodes are Ready, every old (blue) node is cordoned, so \
+              that no pod is evicted twice. Blue nodes are drained one at a time with `kubectl drain`, with no \
+              timeout unless `drain_timeout` is set. Every workload must then be Ready, and the blue nodes are \
+              deleted after the soak.\n\nA failed drain or health check triggers a rollback: the blue nodes are \
+              uncordoned, and the green nodes are cordoned, drained and deleted. `rollback_after` simulates an \
+              operator who rolls back during the soak; `cancel_after` does the same during the drains. rollproof \
+              simulates green nodes as new members of the same node pool.",
     settings: &MANUAL_SETTINGS,
     sources: &["Kubernetes documentation, \"Safely Drain a Node\""],
 };
@@ -44,15 +44,16 @@ static CANARY: Entry = Entry {
     name: "canary-pool",
     about: "Canary upgrade: replaces a few nodes of each pool and waits for a soak, then replaces the rest, adding \
             each new node first.",
-    details: "Control-plane nodes are replaced one at a time. Then, for each node pool, canary nodes are created and \
-              the same number of old nodes is cordoned and drained. Every workload must be Ready before and after the \
-              soak; otherwise the pool rolls back to its old nodes and the upgrade fails. The remaining nodes are \
-              replaced `max_surge` at a time, each after its replacement is Ready.",
+    details: "In a canary upgrade of node pools, control-plane nodes are replaced one at a time. Then, for each node \
+         pool, canary nodes are created and the same number of old nodes is cordoned and drained. Every workload \
+         must be Ready before and after the soak; otherwise the pool rolls back to its old nodes and the upgrade \
+         fails. The remaining nodes are replaced `max_surge` at a time, each after its replacement is Ready.",
     settings: &CANARY_SETTINGS,
-    sources: &["rollproof: a node canary built from the steps of a surge upgrade"],
+    sources: &["the canary-pool strategy is rollproof's own, built from the steps of a surge upgrade"],
 };
 
-const OURS: &str = "rollproof: a default to replace with your own value";
+const OURS: &str =
+    "rollproof's choice: no tool sets a default for this step of a manual upgrade, so use the value from your runbook";
 const KUBECTL: &str = "kubectl pkg/cmd/drain/drain.go";
 
 static MANUAL_SETTINGS: [Setting; 8] = [

@@ -15,7 +15,8 @@ pub(super) const COMMAND_TIME: Setting = Setting {
     kind: Kind::Dist,
     default: "{ uniform = [\"40ms\", \"100ms\"] }",
     unit: "",
-    source: "estimate: kubectl with a warm discovery cache (kubectl pkg/cmd, cli-runtime pkg/genericclioptions)",
+    source: "rollproof's estimate of a command's startup time: that of kubectl with a warm discovery cache (kubectl \
+         pkg/cmd, cli-runtime pkg/genericclioptions)",
 };
 
 /// `drain_by`.
@@ -37,7 +38,8 @@ pub(super) const RETRY_TIME: Setting = Setting {
     kind: Kind::Dist,
     default: "\"0s\"",
     unit: "",
-    source: "rollproof: assumes that the script does no other work between retries",
+    source: "rollproof's choice: eviction retries take no extra time, assuming that the drain script does no other \
+             work between them",
 };
 
 /// `force`.

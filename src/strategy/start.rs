@@ -15,7 +15,8 @@ pub const START: Setting = Setting {
     kind: Kind::Duration { min: Span::ZERO, max: LONGEST },
     default: "\"1m\"",
     unit: "",
-    source: "rollproof: one minute of steady state before the upgrade",
+    source: "rollproof's choice: the upgrade starts after one minute, so that the cluster is first observed in a \
+             steady state",
 };
 
 /// Whether the operator still waits for this moment; says so, if it does.

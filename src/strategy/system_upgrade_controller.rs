@@ -26,16 +26,15 @@ static ENTRY: Entry = Entry {
     name: "system-upgrade-controller",
     about: "Rancher system-upgrade-controller: runs Jobs that upgrade K3s servers and then agents in place. Containers \
             keep running during the restart.",
-    details: "K3s servers are upgraded one at a time by default. Each is cordoned but not drained, and all its \
-              components restart together at the new version. Agents are upgraded two at a time by default, across all \
-              node pools, in an order given by a hash of their names. They are drained if `drain` is set.\n\n\
-              The agent Plan starts together with the server Plan. Its first Jobs wait for the servers, and that wait \
-              counts against their deadline. A Plan's window restricts only when it may start; a started Plan runs to \
-              completion.\n\n\
-              A failed Job pod is retried until the Job's deadline. The Job then fails, and the node stays cordoned \
-              and keeps its concurrency slot. With `on_failure = \"retry_after_ttl\"`, the node is retried after the \
-              failed Job has been cleaned up. The controller checks only the Job's result, not the health of the \
-              cluster.",
+    details: "The system-upgrade-controller upgrades K3s servers one at a time by default. Each is cordoned but not \
+         drained, and all its components restart together at the new version. Agents are upgraded two at a time by \
+         default, across all node pools, in an order given by a hash of their names. They are drained if `drain` is \
+         set.\n\nThe agent Plan starts together with the server Plan. Its first Jobs wait for the servers, and that \
+         wait counts against their deadline. A Plan's window restricts only when it may start; a started Plan runs \
+         to completion.\n\nA failed Job pod is retried until the Job's deadline. The Job then fails, and the node \
+         stays cordoned and keeps its concurrency slot. With `on_failure = \"retry_after_ttl\"`, the node is retried \
+         after the failed Job has been cleaned up. The controller checks only the Job's result, not the health of \
+         the cluster.",
     settings: &SETTINGS,
     sources: &[
         "rancher/system-upgrade-controller pkg/upgrade/{plan,job}",
@@ -112,7 +111,7 @@ static SETTINGS: [Setting; 13] = [
         SPAN,
         "\"30s\"",
         "Time that an upgrade Job takes to install the new K3s binary on its node.",
-        "rollproof: an estimate",
+        "rollproof's estimate of the time to install the K3s binary on a node",
     ),
     setting(
         "on_failure",

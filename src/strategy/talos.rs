@@ -37,12 +37,12 @@ static K8S: Entry = Entry {
     name: "talos-k8s",
     about: "talosctl upgrade-k8s: upgrades each control-plane component on all nodes in turn, then every kubelet. Does \
             not drain nodes.",
-    details: "talosctl pulls the images, then patches kube-apiserver on one control-plane node at a time. Each pod \
-              must become Ready within `static_pod_wait`. It does the same for kube-controller-manager and then \
-              kube-scheduler, so no component is ever newer than an API server it may connect to.\n\n\
-              Kubelets then restart one at a time, control-plane nodes first, while pods keep running. Each node must \
-              be Ready at the new version within `kubelet_wait`. The first error stops the command, and nothing is \
-              rolled back. etcd is not upgraded.",
+    details: "`talosctl upgrade-k8s` pulls the images, then patches kube-apiserver on one control-plane node at a \
+              time. Each pod must become Ready within `static_pod_wait`. It does the same for kube-controller-manager \
+              and then kube-scheduler, so no component is ever newer than an API server it may connect \
+              to.\n\nKubelets then restart one at a time, control-plane nodes first, while pods keep running. Each \
+              node must be Ready at the new version within `kubelet_wait`. The first error stops the command, and \
+              nothing is rolled back. etcd is not upgraded.",
     settings: &K8S_SETTINGS,
     sources: &[
         "siderolabs/talos pkg/cluster/kubernetes/{talos_managed,kubelet}.go",
@@ -83,12 +83,11 @@ static OS: Entry = Entry {
     name: "talos-os",
     about: "talosctl upgrade: installs a new Talos image, then drains and reboots each node in turn. Does not change \
             the Kubernetes version.",
-    details: "Upgrades control-plane nodes, then workers, `nodes_at_once` at a time. The image is installed, talosctl \
-              drains the node, and the node reboots. A failed drain aborts the upgrade before the reboot and leaves \
-              the node cordoned.\n\n\
-              etcd health is not checked: a control-plane node reboots even if another member is down, which can break \
-              quorum. Up to Talos 1.12 (`talos-os-1.12`, or `legacy = true`), the command aborts unless every etcd \
-              member is healthy. etcd leadership is not moved before a reboot.",
+    details: "`talosctl upgrade` upgrades control-plane nodes, then workers, `nodes_at_once` at a time. The image is \
+         installed, talosctl drains the node, and the node reboots. A failed drain aborts the upgrade before the \
+         reboot and leaves the node cordoned.\n\netcd health is not checked: a control-plane node reboots even if \
+         another member is down, which can break quorum. Up to Talos 1.12 (`talos-os-1.12`, or `legacy = true`), the \
+         command aborts unless every etcd member is healthy. etcd leadership is not moved before a reboot.",
     settings: &OS_SETTINGS,
     sources: OS_SOURCES,
 };
@@ -97,10 +96,10 @@ static OS_OF_1_12: Entry = Entry {
     name: "talos-os-1.12",
     about: "talosctl upgrade up to Talos 1.12: requires healthy etcd, then each node drains itself and reboots even if \
             the drain fails.",
-    details: "Like talos-os, but the upgrade of a control-plane node aborts if any etcd member is unhealthy or if etcd \
-              has exactly two members. This check does not account for nodes that are upgraded in parallel. Each node \
-              drains itself for at most five minutes, with a termination grace period of 60 s, and reboots even if the \
-              drain fails.",
+    details: "Up to Talos 1.12, `talosctl upgrade` works like the talos-os strategy, but the upgrade of a \
+              control-plane node aborts if any etcd member is unhealthy or if etcd has exactly two members. This \
+              check does not account for nodes that are upgraded in parallel. Each node drains itself for at most \
+              five minutes, with a termination grace period of 60 s, and reboots even if the drain fails.",
     settings: &OS_OF_1_12_SETTINGS,
     sources: OS_SOURCES,
 };
@@ -136,7 +135,7 @@ const fn os_settings(legacy: &'static str) -> [Setting; 6] {
             SPAN,
             "\"1m\"",
             "Time that a node takes to pull and install the Talos image.",
-            "rollproof: an estimate",
+            "rollproof's estimate of the time to pull and install the Talos image",
         ),
         count(
             "nodes_at_once",

@@ -237,7 +237,7 @@ fn init_writes_over_nothing_and_writes_all_or_nothing() {
     std::fs::create_dir(folder.path().join("plans")).expect("there is room");
     for (arguments, why) in [
         (&["init"][..], "`upgrade.toml` already exists"),
-        (&["init", "--from", "hops"], "choose another file name"),
+        (&["init", "--from", "hops"], "choose another name for the new scenario file"),
         (&["init", "plans"], "`plans` already exists and is a directory"),
         (&["init", "new.toml", "--from", "hopps"], "did you mean `hops`?"),
     ] {

@@ -317,7 +317,7 @@ fn teachers_get_what_solves_a_lab_and_why() {
     assert_eq!(code, Some(0), "{text}");
     assert_eq!(text.matches("this solution was just checked and passes").count(), lab::CATALOG.len(), "{text}");
     let (_, text) = told(home.path(), &["lab", "answers", "10"]);
-    assert!(text.contains("[app.web]\n    + pre_stop = \"10s\"") && text.contains("The hook keeps"), "{text}");
+    assert!(text.contains("[app.web]\n    + pre_stop = \"10s\"") && text.contains("The preStop hook keeps"), "{text}");
     let (code, text) = told(home.path(), &["lab", "answers", "19"]);
     assert!(code == Some(2) && text.contains("there is no lab 19"), "{text}");
 }

@@ -133,7 +133,7 @@ fn parts_that_do_not_belong_together_are_refused_with_their_places_and_what_diff
     done(home, &format!("{COMPARE} --shard 2/3 --out thirds"));
     done(home, &format!("{PROVE} --shard 2/2 --out proof"));
     let differ = [
-        ("confidence", "these inputs differ: confidence"),
+        ("confidence", "the shards were run with different inputs: confidence"),
         ("thirds", "the total shard counts differ (2 and 3)"),
         ("proof", "one shard is from `prove` and the other from `compare`"),
     ];
@@ -160,7 +160,13 @@ fn parts_of_another_model_are_refused_though_they_agree_with_one_another() {
             std::fs::write(&state, format!("{before}\"model\":\"0{model}")).expect("it can be written");
         }
         let said = refused(home, &format!("merge {of} --out joined"));
-        assert!(said.contains("created by a different version of rollproof: these inputs differ: model"), "{said}");
+        assert!(
+            said.contains(
+                "created by a different version of rollproof: the shards were run with different \
+            inputs: model"
+            ),
+            "{said}"
+        );
     }
     assert!(!home.join("joined").exists(), "nothing is written");
 }

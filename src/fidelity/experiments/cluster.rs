@@ -102,7 +102,8 @@ fn budget(params: &Params<'_>) -> Option<String> {
         params.refuse_text(
             "pdb",
             text,
-            "use \"minAvailable:N\" or \"maxUnavailable:N\", where N is a number or a percentage",
+            "write the PodDisruptionBudget as \"minAvailable:N\" or \"maxUnavailable:N\", where N is a number or a \
+             percentage",
         );
         return None;
     }

@@ -14,7 +14,8 @@ use crate::sim::Finished;
 pub static EXPERIMENT: Experiment = Experiment {
     name: "drainone",
     about: "Cordon one worker node and evict all of its pods.",
-    details: "A drain ends when its last pod has been removed from the API, which is polled once per second.",
+    details: "In the drainone experiment, a drain ends when its last pod has been removed from the API, which is \
+              polled once per second.",
     plan,
     results: &["load", "drain", "pods"],
     measured,
@@ -40,7 +41,11 @@ fn plan(params: &Params<'_>, line: &Line) -> Plan {
         node => match node.strip_prefix('w').filter(|number| number.parse::<u8>().is_ok()) {
             Some(number) => format!("workers-{number}"),
             None => {
-                params.refuse_text("node", node, "use \"auto\" or a worker node name such as \"w1\"");
+                params.refuse_text(
+                    "node",
+                    node,
+                    "set the node to drain to \"auto\" or a worker node name such as \"w1\"",
+                );
                 "busiest".to_owned()
             }
         },

@@ -13,7 +13,7 @@ use crate::world::messages::fact::Fact;
 pub static EXPERIMENT: Experiment = Experiment {
     name: "leasekill",
     about: "Terminate the leading kube-controller-manager or kube-scheduler.",
-    details: "Failover ends when another instance acquires the Lease.",
+    details: "In the leasekill experiment, leader failover ends when another instance acquires the Lease.",
     plan,
     results: &["failover_secs"],
     measured,

@@ -94,7 +94,7 @@ pub(super) fn misnamed(experiment: &Experiment, line: &Line) -> Option<Problem> 
 fn part<T: serde::de::DeserializeOwned>(line: &Line, key: &str) -> Result<Option<T>, Problem> {
     let Some(value) = line.result.get(key).filter(|value| !value.is_null()) else { return Ok(None) };
     serde_json::from_value(value.clone()).map(Some).map_err(|error| {
-        let help = "see tests/measured/README.md for the expected format";
+        let help = "see tests/measured/README.md for the format of measurement files";
         Problem::new(&line.place, format!("`result.{key}` cannot be read: {error}"), help)
     })
 }

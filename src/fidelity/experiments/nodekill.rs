@@ -15,7 +15,8 @@ use crate::world::store::{Endpoint, NodeReady};
 pub static EXPERIMENT: Experiment = Experiment {
     name: "nodekill",
     about: "Disconnect a worker node from the network while its pods keep running.",
-    details: "The node's pods are removed from EndpointSlices when its Ready condition becomes Unknown.",
+    details: "In the nodekill experiment, the disconnected node's pods are removed from EndpointSlices when its Ready \
+         condition becomes Unknown.",
     plan,
     results: &["load", "notready", "endpoints", "endpoints_first_change", "first_eviction"],
     measured,

@@ -13,8 +13,8 @@ use crate::sim::Finished;
 pub static EXPERIMENT: Experiment = Experiment {
     name: "rollout",
     about: "Perform a rolling restart of the Deployment.",
-    details: "The rollout counts as complete when the last old pod is marked for deletion and the last new pod is \
-         Ready. The Deployment's status reports completion slightly later.",
+    details: "In the rollout experiment, a rolling restart counts as complete when the last old pod is marked for \
+         deletion and the last new pod is Ready. The Deployment's status reports completion slightly later.",
     plan,
     results: &["load", "rollout_secs", "all_gone_secs", "pods"],
     measured,

@@ -16,8 +16,8 @@ use crate::sim::Finished;
 pub static EXPERIMENT: Experiment = Experiment {
     name: "upgradeworkers",
     about: "Drain, restart and uncordon each worker node, one at a time.",
-    details: "Rows about one worker node start with its name. Drain rows have the same meaning as in the drainone \
-         experiment.",
+    details: "In the upgradeworkers experiment, the name of a metric starts with the worker node that it is about. The \
+         drain metrics mean the same as in the drainone experiment.",
     plan,
     results: &["load", "secs", "steps", "pods"],
     measured,

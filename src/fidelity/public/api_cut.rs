@@ -15,12 +15,12 @@ const CUT: f64 = 40.0;
 /// With a renew deadline that outlasts the cut.
 pub(super) static LONG_LEASE: PublicCase = PublicCase {
     name: "etcd-cut-long-lease",
-    about: "The API servers cannot reach etcd for 40 s; the leader election renew deadline is 107 s and the node \
-         monitor grace period is 40 s or 50 s",
+    about: "The API servers cannot reach etcd for 40 s, in a cluster with a leader election renew deadline of 107 s \
+            and a node monitor grace period of 40 s or 50 s",
     expected: "after a 40 s etcd outage, nodes briefly become NotReady with a 40 s node monitor grace period, but not \
          with 50 s",
     source: "kubernetes issue 121793, kubernetes PR 126287, openshift/ibm-roks-toolkit PR 1021",
-    assumed: "the cluster has six worker nodes",
+    assumed: "the simulation assumes that the cluster has six worker nodes",
     scenario: SCENARIO,
     variants: &[
         Variant { name: "grace 40 s", overrides: &[] },

@@ -14,7 +14,7 @@ pub(super) static ALB: PublicCase = PublicCase {
     about: "A rolling restart behind an AWS Application Load Balancer, with a preStop hook of 5 s or 25 s",
     expected: "behind an AWS ALB, a rolling restart drops requests with a 5 s preStop hook, but not with a 25 s hook",
     source: "kubernetes-sigs/aws-load-balancer-controller issue 1064",
-    assumed: "two replicas serve 20 requests per second",
+    assumed: "the simulation assumes that two replicas serve 20 requests per second",
     scenario: RESTART,
     variants: &[
         Variant { name: "5 s", overrides: &[] },
@@ -31,7 +31,7 @@ pub(super) static NLB: PublicCase = PublicCase {
     about: "A rolling restart behind an AWS Network Load Balancer, with a preStop hook of 60 s or 150 s",
     expected: "an AWS NLB takes two minutes to deregister a target, so the preStop hook must last at least that long",
     source: "kubernetes-sigs/aws-load-balancer-controller issue 2366",
-    assumed: "two replicas with readiness gates serve 20 requests per second",
+    assumed: "the simulation assumes that two replicas with readiness gates serve 20 requests per second",
     scenario: RESTART,
     variants: &[
         Variant { name: "60 s", overrides: &[NLB_IP, "app.web.pre_stop=\"60s\""] },
@@ -50,7 +50,7 @@ pub(super) static GOOGLE_HTTP: PublicCase = PublicCase {
          balancer considers it healthy",
     expected: "a GKE Ingress typically returns HTTP 502 for 15 to 20 s when its only backend pod is replaced",
     source: "kubernetes/ingress-gce issue 1718",
-    assumed: "the readiness gate passes immediately, as the issue describes",
+    assumed: "the simulation assumes that the pod's readiness gate passes immediately, as the GitHub issue describes",
     scenario: RESTART,
     variants: &[Variant {
         name: "plain",
@@ -73,7 +73,8 @@ pub(super) static GOOGLE: PublicCase = PublicCase {
          deleted",
     source: "kubernetes/ingress-nginx issue 6281; kubernetes/ingress-gce pull request 1828 (before that change, \
          marking a node unhealthy took three health checks, 8 s apart)",
-    assumed: "the other replica keeps serving, and the replacement pod does not become Ready during this time",
+    assumed: "the simulation assumes that the other replica keeps serving, and the replacement pod does not become \
+              Ready during this time",
     scenario: LOCAL,
     variants: &[Variant {
         name: "2020",
@@ -93,7 +94,8 @@ pub(super) static AZURE: PublicCase = PublicCase {
          externalTrafficPolicy: Local",
     expected: "on Azure with externalTrafficPolicy: Local, requests fail for 13 s during an upgrade",
     source: "kubernetes issue 108112",
-    assumed: "three worker nodes and two replicas; a pod is rescheduled each time its node is drained",
+    assumed: "the simulation assumes three worker nodes and two replicas, with a pod rescheduled each time its node is \
+         drained",
     scenario: LOCAL,
     variants: &[Variant {
         name: "plain",
@@ -129,7 +131,8 @@ fn long_enough(samples: &[Sample]) -> Judged {
     let (short, long) = (&samples[0], &samples[1]);
     Judged {
         simulated: format!(
-            "{} preStop hook: {:.0} requests lost over {:.0} s (medians); {} hook: {:.0} lost across all runs",
+            "with a {} preStop hook, {:.0} requests are lost over {:.0} s (medians); with a {} hook, {:.0} are lost \
+             across all runs",
             short.variant,
             short.median(LOST),
             short.median(EXPOSED),

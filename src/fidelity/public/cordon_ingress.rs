@@ -19,8 +19,8 @@ pub(super) static CASE: PublicCase = PublicCase {
     expected: "up to Kubernetes 1.18, cordoning all ingress nodes makes every request fail until an operator \
          intervenes (39 min in the report); from 1.19, no request fails",
     source: "kubernetes issue 65013; kubernetes 1.18 pkg/controller/service/controller.go; CHANGELOG-1.19",
-    assumed: "three nodes behind a Classic ELB; failures may start up to 100 s after the last cordon, at the service \
-         controller's next node sync",
+    assumed: "the simulation assumes three nodes behind a Classic ELB, and that failures may start up to 100 s after \
+              the last cordon, at the service controller's next node sync",
     scenario: ("public/cordon-ingress.toml", include_str!("../../../scenarios/public/cordon-ingress.toml")),
     variants: &[
         Variant { name: "1.18", overrides: &[] },

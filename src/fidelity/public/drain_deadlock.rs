@@ -17,8 +17,9 @@ pub(super) static CASE: PublicCase = PublicCase {
     expected: "the drain deadlocks with all nodes cordoned; rollproof must end the run and report a stall caused by \
          the PodDisruptionBudget",
     source: "kube-hetzner/terraform-hcloud-kube-hetzner issue 1507",
-    assumed: "the cluster size and the workloads; one `kubectl drain` cordons all nodes at once and evicts pods node \
-         by node, whereas the jobs in the source evicted pods from all nodes concurrently",
+    assumed: "the cluster size and the workloads are assumed. In the simulation, one `kubectl drain` cordons all \
+              nodes at once and evicts pods node by node; in the reported incident, pods were evicted from all nodes \
+              concurrently",
     scenario: ("public/drain-deadlock.toml", include_str!("../../../scenarios/public/drain-deadlock.toml")),
     variants: PLAIN,
     seeds: 10,

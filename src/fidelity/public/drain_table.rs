@@ -19,8 +19,8 @@ pub(super) static ONE_REPLICA: PublicCase = PublicCase {
     about: "The node that runs the only replica is drained while a client sends one request per second",
     expected: "21 consecutive requests fail (at one per second) when the node that runs the only replica is drained",
     source: SOURCE,
-    assumed: "the image pull time (8 to 15 s) and the readiness probe period (10 s); these determine the result, so \
-         half to twice the reported count is accepted",
+    assumed: "the simulation assumes an image pull time of 8 to 15 s and a readiness probe period of 10 s. These \
+         determine the number of failed requests, so half to twice the reported number is accepted",
     scenario: SCENARIO,
     variants: &[Variant {
         name: "one",
@@ -43,10 +43,10 @@ pub(super) static NO_PRESTOP: PublicCase = PublicCase {
          1 and no preStop hook",
     expected: "without a preStop hook, some requests fail during a drain (5 of 30), all while the endpoint removal \
          propagates (6 to 8 s)",
-    assumed: "kube-proxy uses GCE's minimum sync period (10 s), and another workload's rollout uses up its burst of \
-         syncs. The source is a single run whose author warns against deriving ratios, so the check is that failures \
-         stop once endpoints have propagated, not how many there are. The source's blue-green and rollback \
-         measurements are not simulated",
+    assumed: "the simulation assumes that kube-proxy uses GCE's minimum sync period (10 s), and that another \
+              workload's rollout uses up its burst of syncs. The published measurement is a single run whose author \
+              warns against deriving ratios, so the check is only that failures stop once endpoints have propagated. \
+              Its blue-green and rollback measurements are not simulated",
     variants: &[Variant { name: "no preStop", overrides: &[] }],
     judge: judge_two,
     ..ONE_REPLICA
@@ -57,7 +57,7 @@ pub(super) static PRESTOP: PublicCase = PublicCase {
     name: "drain-prestop",
     about: "One of two nodes is drained; the pods have a 20 s preStop hook and a 40 s termination grace period",
     expected: "with a 20 s preStop hook, 0 of 33 requests fail during a drain",
-    assumed: "the same assumptions as in drain-no-prestop",
+    assumed: "the simulation makes the same assumptions as for the drain without a preStop hook (drain-no-prestop)",
     variants: &[Variant { name: "preStop", overrides: &["app.web.pre_stop=\"20s\"", "app.web.grace=\"40s\""] }],
     judge: judge_hook,
     ..ONE_REPLICA

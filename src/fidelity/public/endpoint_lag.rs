@@ -14,8 +14,9 @@ pub(super) static CASE: PublicCase = PublicCase {
     expected: "a rolling update loses about 500 requests (0.25%) without a preStop hook, and none with a hook that \
          outlasts endpoint propagation",
     source: "kubernetes/ingress-nginx issue 322",
-    assumed: "the request rate (2,000/s) and the endpoint propagation delay (0.1 to 0.3 s), whose product determines \
-         the loss; clients on eight nodes open a new connection for each request",
+    assumed: "the simulation assumes 2,000 requests/s and an endpoint propagation delay of 0.1 to 0.3 s, which \
+              together determine the number of lost requests. Clients on eight nodes open a new connection for each \
+              request",
     scenario: ("public/endpoint-lag.toml", include_str!("../../../scenarios/public/endpoint-lag.toml")),
     variants: &[
         Variant { name: "no preStop", overrides: &[] },

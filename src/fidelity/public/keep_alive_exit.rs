@@ -18,8 +18,8 @@ pub(super) static CASE: PublicCase = PublicCase {
          immediately on SIGTERM",
     expected: "105 of about 456,000 requests (0.023%) fail with a connection reset, about 52 per terminated pod",
     source: "wso2/api-platform issues 2121 and 2122",
-    assumed: "the source used 104 closed-loop connections (27 ms latency); the simulated load is open-loop, so the \
-         second pod to terminate carries more than half of them",
+    assumed: "the published test used 104 closed-loop connections (27 ms latency), but the simulated load is \
+              open-loop, so the second pod to terminate holds more than half of the connections",
     scenario: ("public/keep-alive-exit.toml", include_str!("../../../scenarios/public/keep-alive-exit.toml")),
     variants: PLAIN,
     seeds: 20,

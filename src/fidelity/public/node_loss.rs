@@ -7,8 +7,8 @@ use crate::world::messages::fact::Fact;
 
 const SCENARIO: (&str, &str) = ("public/node-loss.toml", include_str!("../../../scenarios/public/node-loss.toml"));
 const SOURCE: &str = "Vayghan et al., arXiv 1901.04946, node failure with the default configuration (outage 300.852 s)";
-const ASSUMED: &str = "the image is already on the node and the process starts listening within 2 s; 1.12 is used as \
-     the last release that evicts pods by timeout";
+const ASSUMED: &str = "the simulation assumes that the replacement pod's image is already on its node and that its \
+                       process starts listening within 2 s";
 /// Share by which the median may differ from what was measured.
 const TOLERANCE: f64 = 0.05;
 

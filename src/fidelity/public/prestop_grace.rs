@@ -11,9 +11,9 @@ pub(super) static CASE: PublicCase = PublicCase {
     expected: "with a 40 s preStop hook, 3 of 751,000 requests are lost if the termination grace period is 30 s, and 0 \
          of 770,000 if it is 50 s",
     source: "dingyu.dev/en/posts/k8s-zero-downtime",
-    assumed: "the load balancer's deregistration delay (20 to 36 s). This determines the result, so only the direction \
-         of the effect is checked. Simulated losses are larger than the source's, because every request to a stopped \
-         pod fails until the pod is deregistered",
+    assumed: "the simulation assumes that the load balancer takes 20 to 36 s to deregister a pod. This determines the \
+         result, so only the direction of the effect is checked. Simulated losses are larger than the published \
+         ones, because every request to a stopped pod fails until the pod is deregistered",
     scenario: ("public/prestop-grace.toml", include_str!("../../../scenarios/public/prestop-grace.toml")),
     variants: &[
         Variant { name: "grace 30 s", overrides: &["app.web.grace=\"30s\""] },
@@ -33,8 +33,8 @@ fn judge(samples: &[Sample]) -> Judged {
     let (short, long) = (&samples[0], &samples[1]);
     Judged {
         simulated: format!(
-            "30 s termination grace period: {:.0} of {:.0} requests lost ({} of {} runs affected); 50 s: {:.0} of \
-             {:.0} lost",
+            "with a 30 s termination grace period, {:.0} of {:.0} requests are lost ({} of {} runs affected); with \
+             50 s, {:.0} of {:.0} are lost",
             short.total(1),
             short.total(0),
             short.above(1, 0.0),

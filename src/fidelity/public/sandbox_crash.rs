@@ -16,7 +16,8 @@ pub(super) static CASE: PublicCase = PublicCase {
     expected: "a 32.0 s outage after a pod sandbox crashes: detection within 1 s, the full termination grace period \
          and container startup",
     source: "Vayghan et al., arXiv 1901.04946, pod container failure (reaction 0.496 s, outage 32.019 s)",
-    assumed: "the process ignores SIGTERM, as the length of the outage suggests; the image is already on the node",
+    assumed: "the simulation assumes that the process ignores SIGTERM, as the length of the reported outage suggests, \
+              and that its image is already on the node",
     scenario: ("public/sandbox-crash.toml", include_str!("../../../scenarios/public/sandbox-crash.toml")),
     variants: PLAIN,
     seeds: 20,

@@ -50,8 +50,9 @@ pub(in crate::scenario) fn group() -> Vec<(&'static str, Json)> {
 /// The keys of a workload.
 pub(in crate::scenario) fn app() -> Vec<(&'static str, Json)> {
     let name = json!({ "type": "string" });
-    let apps = array(&name, "The workloads whose pods the rule counts.");
-    let topology = json!({ "type": "string", "description": "The node label that defines the domains (topologyKey)." });
+    let apps = array(&name, "The workloads whose pods this affinity rule or topology spread constraint counts.");
+    let topology =
+        json!({ "type": "string", "description": "The node label that defines the topology domains (topologyKey)." });
     let term = closed(json!({ "apps": apps, "topology": topology }), &["apps", "topology"]);
     let count =
         |description: &str| json!({ "type": "integer", "minimum": 1, "default": 1, "description": description });
@@ -60,9 +61,12 @@ pub(in crate::scenario) fn app() -> Vec<(&'static str, Json)> {
         "apps": apps,
         "topology": topology,
         "max_skew": count("The largest allowed difference in pod count between domains (maxSkew)."),
-        "min_domains": count("With fewer domains than this, the smallest domain counts as empty (minDomains)."),
-        "node_taints_policy": policy("Ignore", "With Honor, nodes with an untolerated taint are not counted."),
-        "node_affinity_policy": policy("Honor", "With Honor, nodes that node_selector excludes are not counted."),
+        "min_domains": count("With fewer topology domains than this, the spread constraint treats the minimum pod \
+            count as 0 (minDomains)."),
+        "node_taints_policy": policy("Ignore", "With Honor, the topology spread constraint ignores nodes that have an \
+            untolerated taint (nodeTaintsPolicy)."),
+        "node_affinity_policy": policy("Honor", "With Honor, the topology spread constraint ignores nodes that \
+            node_selector excludes (nodeAffinityPolicy)."),
     });
     let state = "The pod's state: unready is Running but never Ready, not-starting is scheduled but never Running, and \
                  pending is not scheduled. The replacement of an unready or not-starting pod is in the same state. \
@@ -105,11 +109,12 @@ pub(in crate::scenario) fn allow_pending_pods() -> Json {
 /// `[[resource_quota]]`.
 pub(in crate::scenario) fn quotas() -> Json {
     let quota = json!({
-        "name": { "type": "string", "description": "The ResourceQuota and the resource, for messages." },
-        "hard": { "type": "integer", "minimum": 0, "description": "The quota's hard limit, in any unit." },
+        "name": { "type": "string", "description": "Name of the ResourceQuota and of its limited resource, as shown \
+            in messages." },
+        "hard": { "type": "integer", "minimum": 0, "description": "The ResourceQuota's hard limit, in any unit." },
         "per_pod": {
             "type": "object", "additionalProperties": { "type": "integer", "minimum": 0 },
-            "description": "How much of the quota one pod of each workload uses, in the unit of hard.",
+            "description": "How much of the ResourceQuota one pod of each workload uses, in the same unit as `hard`.",
         },
     });
     let description = "Hard limits of ResourceQuotas. The API server rejects a new pod that would exceed one.";

@@ -20,11 +20,12 @@ pub(super) static DESCHEDULER: BesideEntry =
 static RECORD: Entry = Entry {
     name: "descheduler",
     about: "Kubernetes descheduler: periodically evicts pods to rebalance them across nodes.",
-    details: "Each cycle evicts surplus pods of a workload that share a node (RemoveDuplicates), pods on overutilized \
-              nodes when other nodes are underutilized (LowNodeUtilization), and pods that violate \
-              topologySpreadConstraints. It respects PodDisruptionBudgets and leaves blocked evictions for the next \
-              cycle. It therefore competes with drains for allowed disruptions, and can move pods onto nodes that are \
-              about to be drained. It never evicts critical pods and does not count cordoned nodes as destinations.",
+    details: "In each cycle, the descheduler evicts surplus pods of a workload that share a node (RemoveDuplicates), \
+              pods on overutilized nodes when other nodes are underutilized (LowNodeUtilization), and pods that \
+              violate topologySpreadConstraints. It respects PodDisruptionBudgets and leaves blocked evictions for \
+              the next cycle. It therefore competes with drains for allowed disruptions, and can move pods onto nodes \
+              that are about to be drained. It never evicts critical pods and does not count cordoned nodes as \
+              destinations.",
     settings: &SETTINGS,
     sources: &[README, "kubernetes-sigs/descheduler pkg/framework/plugins"],
 };

@@ -13,11 +13,11 @@ pub(super) static MACHINE_HEALTH_CHECK: BesideEntry =
 static RECORD: Entry = Entry {
     name: "machine-health-check",
     about: "Cluster API MachineHealthCheck: replaces a Machine whose node is NotReady for 5 minutes or never joins.",
-    details: "The node is drained first, with no time limit unless `node_drain_timeout` is set. The Machine is then \
-              deleted, and its MachineSet creates a replacement. Remediation stops while the unhealthy fraction of a \
-              node group exceeds `max_unhealthy`. Control-plane nodes are remediated one at a time, and only while the \
-              remaining etcd members have quorum. If booting takes longer than `node_startup_timeout`, every new \
-              Machine is deleted before it can join.",
+    details: "A MachineHealthCheck first drains an unhealthy node, with no time limit unless `node_drain_timeout` is \
+              set. The Machine is then deleted, and its MachineSet creates a replacement. Remediation stops while the \
+              unhealthy fraction of a node group exceeds `max_unhealthy`. Control-plane nodes are remediated one at a \
+              time, and only while the remaining etcd members have quorum. If booting takes longer than \
+              `node_startup_timeout`, every new Machine is deleted before it can join.",
     settings: &SETTINGS,
     sources: &[BOOK, "kubernetes-sigs/cluster-api internal/controllers/machinehealthcheck"],
 };

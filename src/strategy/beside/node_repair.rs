@@ -31,28 +31,28 @@ pub(super) static EKS_AUTO_REPAIR: BesideEntry =
 static GKE: Entry = Entry {
     name: "gke-auto-repair",
     about: "GKE node auto-repair: drains (for up to an hour) and recreates a node that is NotReady for 10 minutes.",
-    details: "Only the node's Ready condition is checked, including nodes whose kubelet has stopped reporting. The \
-              drain respects PodDisruptionBudgets. After `drain_limit`, the instance is deleted even if pods remain, \
-              and its node group launches a replacement. If an admission webhook blocks kubelet status updates, \
-              auto-repair keeps recreating healthy nodes.",
+    details: "GKE node auto-repair checks only the Ready condition of nodes, including those whose kubelet has stopped \
+         reporting. The drain respects PodDisruptionBudgets. After `drain_limit`, the instance is deleted even if \
+         pods remain, and its node group launches a replacement. If an admission webhook blocks kubelet status \
+         updates, auto-repair keeps recreating healthy nodes.",
     settings: &GKE_SETTINGS,
     sources: &[GKE_DOC, "Jetstack, \"How a simple admission webhook lead to a cluster outage\" (2019)"],
 };
 static AKS: Entry = Entry {
     name: "aks-auto-repair",
     about: "AKS node auto-repair: reboots, then reimages, then replaces a node that is NotReady for 10 minutes.",
-    details: "The node is not drained, because pods on a NotReady node receive no traffic. After each repair action, \
-              AKS waits for the time set in `between` before it tries the next. The last action replaces the instance. \
-              If the new instance does not become Ready either, the sequence is repeated, up to three times in total, \
-              and the node is then left for manual repair.",
+    details: "AKS node auto-repair does not drain the node, because pods on a NotReady node receive no traffic. After \
+         each repair action, AKS waits for the time set in `between` before it tries the next. The last action \
+         replaces the instance. If the new instance does not become Ready either, the sequence is repeated, up to \
+         three times in total, and the node is then left for manual repair.",
     settings: &AKS_SETTINGS,
     sources: &[AKS_DOC],
 };
 static EKS: Entry = Entry {
     name: "eks-auto-repair",
     about: "EKS node auto-repair: drains (for up to 15 minutes) and replaces a node that is NotReady for 30 minutes.",
-    details: "In a node group with more than five nodes, repairs stop while the unhealthy fraction exceeds \
-              `max_unhealthy`.",
+    details: "EKS node auto-repair stops in a node group with more than five nodes while the fraction of unhealthy \
+              nodes exceeds `max_unhealthy`.",
     settings: &EKS_SETTINGS,
     sources: &[EKS_DOC],
 };
@@ -77,8 +77,20 @@ const SMALL_GROUP: usize = 5;
 static GKE_SETTINGS: [Setting; 5] = [
     setting("unhealthy_after", SPAN, "\"10m\"", UNHEALTHY, GKE_DOC),
     setting("drain_limit", SPAN, "\"1h\"", DRAIN, GKE_DOC),
-    setting("between", SPAN, "\"15m\"", BETWEEN, "rollproof estimate: time to launch and boot an instance"),
-    setting("max_unhealthy", Kind::Ratio, "1.0", MOST, "GKE, Auto-repair nodes: no limit is documented"),
+    setting(
+        "between",
+        SPAN,
+        "\"15m\"",
+        BETWEEN,
+        "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
+    ),
+    setting(
+        "max_unhealthy",
+        Kind::Ratio,
+        "1.0",
+        MOST,
+        "GKE, Auto-repair nodes: no limit on the fraction of unhealthy nodes is documented",
+    ),
     Setting {
         unit: "nodes",
         ..setting(
@@ -86,22 +98,54 @@ static GKE_SETTINGS: [Setting; 5] = [
             COUNT,
             "1",
             AT_ONCE,
-            "rollproof estimate: the documentation says only that \"GKE might repair the nodes in parallel\"",
+            "rollproof's estimate of the number of concurrent node repairs: the documentation says only that \"GKE \
+             might repair the nodes in parallel\"",
         )
     },
 ];
 static AKS_SETTINGS: [Setting; 4] = [
     setting("unhealthy_after", SPAN, "\"10m\"", UNHEALTHY, AKS_DOC),
-    setting("between", SPAN, "\"10m\"", BETWEEN, "rollproof estimate: equal to the default of `unhealthy_after`"),
-    setting("max_unhealthy", Kind::Ratio, "1.0", MOST, "AKS: no limit is documented"),
-    Setting { unit: "nodes", ..setting("at_once", COUNT, "100", AT_ONCE, "AKS: no limit is documented") },
+    setting(
+        "between",
+        SPAN,
+        "\"10m\"",
+        BETWEEN,
+        "rollproof's estimate of the wait between node repair actions: as long as a node must be NotReady before the \
+         first one",
+    ),
+    setting(
+        "max_unhealthy",
+        Kind::Ratio,
+        "1.0",
+        MOST,
+        "AKS documents no fraction of unhealthy nodes at which auto-repair stops",
+    ),
+    Setting {
+        unit: "nodes",
+        ..setting("at_once", COUNT, "100", AT_ONCE, "AKS documents no limit on the number of concurrent node repairs")
+    },
 ];
 static EKS_SETTINGS: [Setting; 5] = [
     setting("unhealthy_after", SPAN, "\"30m\"", UNHEALTHY, EKS_DOC),
     setting("drain_limit", SPAN, "\"15m\"", DRAIN, "EKS user guide, managed node groups drain for 15 minutes"),
-    setting("between", SPAN, "\"15m\"", BETWEEN, "rollproof estimate: time to launch and boot an instance"),
+    setting(
+        "between",
+        SPAN,
+        "\"15m\"",
+        BETWEEN,
+        "rollproof's estimate of the wait between node repair actions: the time to launch and boot an instance",
+    ),
     setting("max_unhealthy", Kind::Ratio, "0.2", MOST, EKS_DOC),
-    Setting { unit: "nodes", ..setting("at_once", COUNT, "1", AT_ONCE, "rollproof estimate: one node at a time") },
+    Setting {
+        unit: "nodes",
+        ..setting(
+            "at_once",
+            COUNT,
+            "1",
+            AT_ONCE,
+            "rollproof's estimate of the number of concurrent node repairs: one node at a time",
+        )
+    },
 ];
 
 /// What is done to a node.

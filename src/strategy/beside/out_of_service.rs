@@ -17,11 +17,11 @@ pub(super) static OUT_OF_SERVICE: BesideEntry =
 static RECORD: Entry = Entry {
     name: "out-of-service",
     about: "Applies the out-of-service taint to a node that is down, so its pods and volumes can move elsewhere.",
-    details: "From Kubernetes 1.26, pods on a node with this taint are force-deleted and its volumes are detached \
-              immediately, so StatefulSet pods can start on other nodes. In earlier versions, or without the taint, \
-              those pods remain until the node recovers or its Node object is deleted. In a real cluster, an operator \
-              or a controller such as Self Node Remediation applies the taint. The taint is removed when the node is \
-              Ready again.",
+    details: "From Kubernetes 1.26, pods on a node with the out-of-service taint are force-deleted and its volumes are \
+         detached immediately, so StatefulSet pods can start on other nodes. In earlier versions, or without the \
+         taint, those pods remain until the node recovers or its Node object is deleted. In a real cluster, an \
+         operator or a controller such as Self Node Remediation applies the taint. The taint is removed when the \
+         node is Ready again.",
     settings: &SETTINGS,
     sources: &[DOC, "KEP-2268"],
 };

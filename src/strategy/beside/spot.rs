@@ -22,11 +22,11 @@ pub(super) static GCE_SPOT: BesideEntry =
 pub(super) static AZURE_SPOT: BesideEntry =
     BesideEntry { entry: &AZURE, build: |values| Box::new(Interruptions::new(values)) };
 
-const DETAILS: &str = "Interrupts one random worker node at a time from the node pools being upgraded. The first \
-                       interruption notice comes at the time set in `first`, and later ones at the interval set in \
-                       `every`. If `handled` is true, a termination handler cordons and drains the node, respecting \
-                       PodDisruptionBudgets. When the notice period ends, the instance is terminated even if pods \
-                       remain, and its node group launches a replacement.";
+const DETAILS: &str = "Spot interruptions hit one random worker node at a time from the node pools being upgraded. \
+                       The first interruption notice comes at the time set in `first`, and later ones at the interval \
+                       set in `every`. If `handled` is true, a termination handler cordons and drains the node, \
+                       respecting PodDisruptionBudgets. When the notice period ends, the instance is terminated even \
+                       if pods remain, and its node group launches a replacement.";
 
 static EC2: Entry = Entry {
     name: "ec2-spot",
@@ -62,8 +62,8 @@ static AZURE_SETTINGS: [Setting; 4] = settings(("\"30s\"", "Azure documentation,
 const fn settings(notice: (&'static str, &'static str), handled: &'static str) -> [Setting; 4] {
     const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
     const OFTEN: Kind = Kind::Duration { min: Span::mins(1), max: Span::mins(24 * 60) };
-    const WHEN: &str =
-        "rollproof estimate: interruptions are unpredictable; chosen so that they occur during an upgrade";
+    const WHEN: &str = "rollproof's choice: spot interruptions are timed to occur during an upgrade, because real \
+                        ones are unpredictable";
     [
         setting("first", SPAN, "\"5m\"", "Time from the start of the run to the first spot interruption notice.", WHEN),
         setting("every", OFTEN, "\"30m\"", "Time between spot interruption notices.", WHEN),

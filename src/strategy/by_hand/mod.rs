@@ -33,18 +33,18 @@ pub static BY_HAND: StrategyEntry = StrategyEntry {
 static ENTRY: Entry = Entry {
     name: "by-hand",
     about: "A manual script that restarts or upgrades every component in place, one node at a time.",
-    details: "On each control-plane node, the script stops kube-controller-manager, kube-scheduler, kube-apiserver and \
-              etcd, waits, starts them again and pauses. It then drains each worker, stops kube-proxy, the kubelet and \
-              the container runtime, waits, and starts them again. When the node is Ready, it uncordons it and pauses. \
-              Containers keep running without the kubelet, and kernel rules stay in place without kube-proxy. If the \
-              target version differs from the current one, it is installed while the processes are stopped. Each \
-              command starts when the previous one ends. The script does not validate the cluster between steps, and \
-              exits at the first command that fails.",
+    details: "The by-hand strategy simulates a manual upgrade script. On each control-plane node, the script stops \
+         kube-controller-manager, kube-scheduler, kube-apiserver and etcd, waits, starts them again and pauses. It \
+         then drains each worker, stops kube-proxy, the kubelet and the container runtime, waits, and starts them \
+         again. When the node is Ready, it uncordons it and pauses. Containers keep running without the kubelet, and \
+         kernel rules stay in place without kube-proxy. If the target version differs from the current one, it is \
+         installed while the processes are stopped. Each command starts when the previous one ends. The script does \
+         not validate the cluster between steps, and exits at the first command that fails.",
     settings: &SETTINGS,
     sources: &["Kubernetes documentation, \"Upgrading kubeadm clusters\": the same steps with different tools"],
 };
 
-const OURS: &str = "rollproof estimate: time to install a package";
+const OURS: &str = "rollproof's estimate of how long a node's processes stay stopped: the time to install a package";
 const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 
 const fn span(key: &'static str, default: &'static str, about: &'static str, source: &'static str) -> Setting {
@@ -100,7 +100,7 @@ static SETTINGS: [Setting; 17] = [
         "master_pause",
         "\"12s\"",
         "Pause after starting a control-plane node's processes, before moving to the next node.",
-        "rollproof estimate: the startup time of an API server",
+        "rollproof's estimate of the pause after each control-plane node: the startup time of an API server",
     ),
     Setting {
         key: "drain",
@@ -134,7 +134,7 @@ static SETTINGS: [Setting; 17] = [
         "worker_pause",
         "\"2s\"",
         "Pause after uncordoning a worker, before moving to the next one.",
-        "rollproof estimate: time for a quick check of the node",
+        "rollproof's estimate of the pause after each worker: the time for a quick check of the node",
     ),
 ];
 

@@ -36,7 +36,7 @@ pub enum Finding {
 /// `window`.
 pub const WINDOW: Setting = Setting {
     key: "window",
-    about: "Time range that each metric query covers.",
+    about: "Time range that each metric query of a rollout analysis covers.",
     kind: Kind::Duration { min: Span::secs(1), max: LONGEST },
     default: "\"1m\"",
     unit: "",

@@ -35,12 +35,13 @@ static ENTRY: Entry = Entry {
     name: "argo-blue-green",
     about: "Argo Rollouts blue-green: runs a full-scale preview, switches the active Service, keeps the old pods for \
             30 s.",
-    details: "The new ReplicaSet starts at full scale behind the preview Service. Once it is available, the active \
-              Service's selector is switched immediately (autoPromotionEnabled), after a delay (autoPromotionSeconds), \
-              or on manual promotion. New connections go to the new pods as each proxy receives the endpoint update; \
-              open connections stay on the old pods. A failed post-promotion analysis switches the selector back. The \
-              inactive ReplicaSet is scaled down after its delay. Pre-promotion analysis is not simulated, because the \
-              preview receives no client traffic to measure.",
+    details: "In an Argo Rollouts blue-green update, the new ReplicaSet starts at full scale behind the preview \
+              Service. Once it is available, the active Service's selector is switched immediately \
+              (autoPromotionEnabled), after a delay (autoPromotionSeconds), or on manual promotion. New connections \
+              go to the new pods as each proxy receives the endpoint update; open connections stay on the old pods. A \
+              failed post-promotion analysis switches the selector back. The inactive ReplicaSet is scaled down after \
+              its delay. Pre-promotion analysis is not simulated, because the preview receives no client traffic to \
+              measure.",
     settings: &SETTINGS,
     sources: &[BLUE_GREEN, "argo-rollouts rollout/bluegreen.go"],
 };

@@ -14,15 +14,15 @@ pub(super) static ENTRY: Entry = Entry {
     name: "argo-canary",
     about: "Argo Rollouts canary: shifts traffic in steps, with pauses and analyses; a failed analysis aborts the \
             rollout.",
-    details: "The new ReplicaSet receives a growing share of requests, step by step. Without a traffic router, the \
-              weight is approximated by pod counts, with one extra pod if maxSurge allows it and the result is closer. \
-              The stable ReplicaSet keeps at least one pod until the weight is 100. With a router, the stable \
-              ReplicaSet stays at full scale and the router splits new connections.\n\nA failed analysis aborts the \
-              rollout: all traffic returns to the stable ReplicaSet at once, and the canary is scaled down 30 s later \
-              (with a router) or within the surge limits (without one). The rollout then stays Degraded until it is \
-              retried manually. Exceeding the progress deadline only marks the rollout Degraded, unless \
-              `progress_deadline_abort` is set. Not simulated: experiments, header routing, mirroring and inconclusive \
-              metrics.",
+    details: "In an Argo Rollouts canary, the new ReplicaSet receives a growing share of requests, step by step. \
+              Without a traffic router, the weight is approximated by pod counts, with one extra pod if maxSurge \
+              allows it and the result is closer. The stable ReplicaSet keeps at least one pod until the weight is \
+              100. With a router, the stable ReplicaSet stays at full scale and the router splits new \
+              connections.\n\nA failed analysis aborts the rollout: all traffic returns to the stable ReplicaSet at \
+              once, and the canary is scaled down 30 s later (with a router) or within the surge limits (without \
+              one). The rollout then stays Degraded until it is retried manually. Exceeding the progress deadline \
+              only marks the rollout Degraded, unless `progress_deadline_abort` is set. Not simulated: experiments, \
+              header routing, mirroring and inconclusive metrics.",
     settings: &SETTINGS,
     sources: &[
         "argo-rollouts docs/features/canary.md, analysis.md, scaledown-aborted-rs.md",

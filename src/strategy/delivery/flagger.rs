@@ -36,9 +36,9 @@ static ENTRY: Entry = Entry {
     name: "flagger",
     about: "Flagger canary: checks metrics and raises the canary's traffic weight at each interval; rolls back on \
             failed checks.",
-    details: "The canary is a separate Deployment at full scale next to the primary, and a router splits new \
-              connections between them. At each interval, Flagger checks the canary. It waits for unready pods until \
-              the progress deadline. A metric that is out of range or has no data counts as a failed check. One \
+    details: "Flagger runs the canary as a separate Deployment at full scale next to the primary, and a router splits \
+              new connections between them. At each interval, Flagger checks the canary. It waits for unready pods \
+              until the progress deadline. A metric that is out of range or has no data counts as a failed check. One \
               interval after `threshold` checks have failed, Flagger routes all traffic to the primary and scales the \
               canary to 0.\n\nOtherwise, the canary's weight grows by `step_weight` up to `max_weight`. The primary \
               then gets the new pod template through a rolling update, all traffic returns to it, and the canary is \

@@ -18,15 +18,16 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
 };
 
 /// Where a runbook's waits come from.
-const RUNBOOK: &str = "rollproof estimate: depends on your runbook; there is no tool default";
+const RUNBOOK: &str = "rollproof's choice: no tool sets a default for this step of a manual blue-green switch, so use \
+                       the value from your runbook";
 
 static ENTRY: Entry = Entry {
     name: "service-switch",
     about: "Manual blue-green: starts a new Deployment next to the old one, then switches the Service's selector.",
-    details: "Like `argo-blue-green`, but with the waits of a manual runbook: the new version is observed before the \
-              switch, its error rate is monitored afterwards, and the old Deployment is kept for an hour for rollback. \
-              The endpoints change atomically, but each proxy applies the change with its own delay. Open connections \
-              stay on the old pods until those terminate.",
+    details: "A manual blue-green switch of a Service works like `argo-blue-green`, but with the waits of a manual \
+         runbook: the new version is observed before the switch, its error rate is monitored afterwards, and the old \
+         Deployment is kept for an hour for rollback. The endpoints change atomically, but each proxy applies the \
+         change with its own delay. Open connections stay on the old pods until those terminate.",
     settings: &SETTINGS,
     sources: &["kubernetes docs/concepts/workloads/management.md, canary deployments and label selectors"],
 };

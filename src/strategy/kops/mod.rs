@@ -71,9 +71,10 @@ static OF_1_30: Entry = Entry {
     name: "kops-1.30",
     about: "kOps 1.24 to 1.30 (`update cluster`, then `rolling-update cluster`): new workers can be newer than the \
             control plane.",
-    details: "Like `kops`, but `kops update cluster` updates the control-plane and worker launch templates together. A \
-              worker launched during the control-plane upgrade, for example by an autoscaler, already runs the new \
-              version. A validation that passes on the first attempt after the timeout still counts as a success.",
+    details: "kOps 1.24 to 1.30 works like the `kops` strategy, but `kops update cluster` updates the control-plane \
+              and worker launch templates together. A worker launched during the control-plane upgrade, for example \
+              by an autoscaler, already runs the new version. A validation that passes on the first attempt after the \
+              timeout still counts as a success.",
     settings: &NOW_SETTINGS,
     sources: SOURCES,
 };
@@ -93,10 +94,10 @@ static NOW_SETTINGS: [Setting; 17] = settings(&Defaults {
 static OF_1_15: Entry = Entry {
     name: "kops-1.15",
     about: "kOps 1.15: short waits, one validation between nodes, no surge, no drain timeout.",
-    details: "Like `kops`, but without PreferNoSchedule taints, surge or load balancer deregistration. Each instance \
-              group starts with one validation, which is not retried. A problem in any instance group fails \
-              validation, and validation stops exactly at its timeout. An error in a worker instance group abandons \
-              only that group.",
+    details: "kOps 1.15 works like the `kops` strategy, but without PreferNoSchedule taints, surge or load balancer \
+         deregistration. Each instance group starts with one validation, which is not retried. A problem in any \
+         instance group fails validation, and validation stops exactly at its timeout. An error in a worker instance \
+         group abandons only that group.",
     settings: &OF_1_15_SETTINGS,
     sources: SOURCES,
 };
@@ -116,10 +117,10 @@ static OF_1_15_SETTINGS: [Setting; 17] = settings(&Defaults {
 static OF_2018: Entry = Entry {
     name: "kops-2018",
     about: "kOps 1.9 to 1.12: long fixed waits, one validation, and control-plane errors do not stop the upgrade.",
-    details: "Like `kops-1.15`, but waits five minutes after each control-plane node, four minutes after each worker \
-              and 90 seconds after each drain. After an error in a control-plane instance group, kOps continues with \
-              the next group, as in 1.9. Each group starts with one validation, so it proceeds only if the cluster \
-              looks healthy.",
+    details: "kOps 1.9 to 1.12 works like the `kops-1.15` strategy, but waits five minutes after each control-plane \
+              node, four minutes after each worker and 90 seconds after each drain. After an error in a control-plane \
+              instance group, kOps continues with the next group, as in 1.9. Each group starts with one validation, \
+              so it proceeds only if the cluster looks healthy.",
     settings: &OF_2018_SETTINGS,
     sources: SOURCES,
 };

@@ -214,7 +214,9 @@ impl GroupRun {
             State::Premark(sweep) => {
                 let result = sweep.step(matches!(stage.on_error.api, Action::Retry(_)), turn)?;
                 turn.end(self.group.unit(), StepPhase::Premarked);
-                let why = result.err().map(|error| format!("failed to mark the old nodes: {}", error.name()));
+                let why = result.err().map(|error| {
+                    format!("failed to taint or cordon the old nodes before replacing them: {}", error.name())
+                });
                 let failed = why.map(|why| self.left(Class::Api, why, stage, turn));
                 Some(failed.unwrap_or_else(|| self.marked(stage, turn)))
             }
@@ -364,7 +366,10 @@ impl GroupRun {
             match stage.on_error.of(failure.class) {
                 Action::Quarantine(most) if self.quarantined < most.of(self.size).max(1) => {
                     self.quarantined += 1;
-                    turn.remark(format!("quarantining the node and continuing: {}", failure.text));
+                    turn.remark(format!(
+                        "skipping (quarantining) the failed node and continuing the upgrade: {}",
+                        failure.text
+                    ));
                 }
                 Action::PutBack => {
                     turn.remark(format!("uncordoning the node to retry it later: {}", failure.text));

@@ -134,7 +134,8 @@ fn step_of(item: &Item<'_>, groups: &Groups) -> Option<Step> {
             (!groups.are_workers()).then_some(PLACE_IN_ETCD)
         }
         Step::Swap(_) | Step::MoveLeader | Step::QuorumGuard | Step::RemoveMember => groups.are_workers().then_some(
-            "this step applies only to control-plane nodes: workers have no control-plane static pods or etcd member",
+            "this upgrade step applies only to control-plane nodes: workers have no control-plane static pods or \
+             etcd member",
         ),
         _ => None,
     };

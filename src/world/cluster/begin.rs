@@ -279,7 +279,10 @@ impl World {
     /// A write that was there before the run began.
     pub(super) fn set(&mut self, change: Change) {
         let done = self.store.apply(&change, Time::ZERO);
-        debug_assert!(done.is_ok(), "the API store rejected a write of the initial cluster state: {change:?}");
+        debug_assert!(
+            done.is_ok(),
+            "the simulated API server rejected an object while the initial cluster was being created: {change:?}"
+        );
     }
 
     fn fill_budgets(&mut self) {

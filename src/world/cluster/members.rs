@@ -39,7 +39,11 @@ impl World {
     pub(super) fn grows_masters(&mut self, slot: u32, zone: ZoneId) {
         // A group that may have no more members takes no more masters.
         let Some(master) = self.etcd.add_place(&mut ctx!(self)) else { return };
-        debug_assert_eq!(master.index(), self.masters.len(), "control-plane nodes must be added in index order");
+        debug_assert_eq!(
+            master.index(),
+            self.masters.len(),
+            "a control-plane node was added to the simulation out of index order"
+        );
         let (instance, incarnation) = self.cloud.grown_master(master, slot, zone);
         let version = instance.version;
         let elected = self.add_elected(master, version);

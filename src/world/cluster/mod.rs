@@ -146,7 +146,7 @@ use ctx;
 impl World {
     /// Steps one event. What is not the cluster's own comes back.
     pub fn step(&mut self, popped: Popped<Event>) -> Option<Outside> {
-        debug_assert!(self.now <= popped.at, "simulated time must not move backwards");
+        debug_assert!(self.now <= popped.at, "simulated time moved backwards: the next event is in the past");
         self.now = popped.at;
         match popped.event {
             Event::Etcd(event) => self.etcd.step(event, &mut ctx!(self)),

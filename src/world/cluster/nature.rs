@@ -126,7 +126,7 @@ impl World {
         let done = self.commit(&Change::DeletePod { pod, grace: None });
         debug_assert!(
             done.is_ok() || self.store.pods().now(pod).gone,
-            "deleting a pod may fail only if the pod no longer exists"
+            "the simulated API server failed to delete a pod that still exists"
         );
     }
 

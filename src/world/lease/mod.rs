@@ -538,7 +538,7 @@ const INCARNATION_MASK: u32 = 31;
 /// A token of an elected process's write: `kind` below 16 (0 is the election's own), the incarnation modulo 32, and an
 /// object's index below 8 million.
 pub(crate) fn pack(kind: u32, incarnation: u32, index: usize) -> u32 {
-    debug_assert!(index < 1 << INCARNATION_SHIFT, "the lease object index must fit below the incarnation bits");
+    debug_assert!(index < 1 << INCARNATION_SHIFT, "too many Lease objects: the index does not fit in its bit field");
     kind << KIND_SHIFT | (incarnation & INCARNATION_MASK) << INCARNATION_SHIFT | index as u32
 }
 

@@ -53,7 +53,10 @@ impl MasterProcess {
 /// Something that happens to the cluster from outside any plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[allow(missing_docs, reason = "a name of the first release leads to the one that tells of its fields")]
+#[allow(
+    missing_docs,
+    reason = "the variants from the first release refer to the newer variants that document their fields"
+)]
 pub enum Disturbance {
     /// To etcd members.
     Etcd(EtcdDisturbance),

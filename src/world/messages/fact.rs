@@ -174,7 +174,7 @@ pub enum RolloutStage {
 
 /// Something that happened. Facts are emitted in order and hashed into a run's digest in that order.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[expect(missing_docs, reason = "fields are named by the ids they hold")]
+#[expect(missing_docs, reason = "each field is named after the id that it holds, so it needs no documentation")]
 #[non_exhaustive]
 pub enum Fact {
     /// A pod object was created.

@@ -144,7 +144,7 @@ impl Pods {
             end: End::Open,
         };
         let place = self.slots.put(slot);
-        debug_assert!(place < GIVEN_UP, "fewer than 2^31 pods may exist at a time");
+        debug_assert!(place < GIVEN_UP, "too many pods: the simulator supports fewer than 2^31 at a time");
         self.kin.push(Kin { set, ordinal, place: Place(place) })
     }
 

@@ -18,7 +18,7 @@ pub const LAB: Lab = Lab {
     hints: &[
         "A drain evicts the pod first. Its replacement starts afterwards.",
         "Another pod must serve requests while the evicted pod is replaced.",
-        "Set `replicas = 2`. `spread` already puts them on different nodes.",
+        "Set `replicas = 2` for the workload. Its `spread` setting already puts the pods on different nodes.",
     ],
     law: Some("no-exposure"),
     drains: false,

@@ -18,7 +18,7 @@ pub const LAB: Lab = Lab {
     hints: &[
         "`rollproof run plan.toml` reports why the pod is Pending.",
         "During the upgrade, the pods must fit on one node fewer.",
-        "With `count = 3`, two workers remain while one is drained.",
+        "Set `count = 3` in the node pool, so that two workers remain while one is drained.",
     ],
     law: Some("completion"),
     drains: false,

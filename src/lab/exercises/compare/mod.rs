@@ -17,9 +17,9 @@ pub const LAB: Lab = Lab {
           new node to boot before it drains an old one.",
     open: &[],
     hints: &[
-        "The first table shows how many seeds refute each strategy.",
+        "The first table of `rollproof compare` shows how many runs fail with each strategy.",
         "etcd is not observable on a managed control plane.",
-        "The WHY section shows which phases take each strategy the most time.",
+        "The WHY section of `rollproof compare` shows which upgrade phases take each strategy the most time.",
     ],
     law: None,
     drains: false,
@@ -32,7 +32,8 @@ pub const LAB: Lab = Lab {
         },
         Question {
             key: "time",
-            asks: "According to the WHY section, which phase of gke-surge takes the most time?",
+            asks: "According to the WHY section of `rollproof compare`, which upgrade phase of gke-surge takes the \
+                 most time?",
             answer: "surge-wait",
         },
     ],

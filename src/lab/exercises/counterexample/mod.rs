@@ -16,7 +16,8 @@ pub const LAB: Lab = Lab {
           pod. Those nodes send connections to a pod that no longer listens, and the connections are refused.",
     open: &[],
     hints: &[
-        "Each line of the chain of events starts with a time. The last line is the effect on clients.",
+        "In the output of `rollproof prove`, each event that led to the failure has a line that starts with its \
+         time. The last line is the effect on clients.",
         "The pod stops listening while some nodes still route traffic to it.",
         "Which setting keeps the pod listening for longer after its eviction?",
     ],
@@ -32,7 +33,7 @@ pub const LAB: Lab = Lab {
         Question { key: "setting", asks: "Which setting in [app.web] is too small?", answer: "pre_stop" },
         Question {
             key: "root",
-            asks: "In the first event of the chain, is a node being drained, replaced or booted?",
+            asks: "In the first event that led to the lost requests, is a node being drained, replaced or booted?",
             answer: "drained",
         },
     ],

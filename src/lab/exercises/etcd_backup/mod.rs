@@ -18,8 +18,8 @@ pub const LAB: Lab = Lab {
     hints: &[
         "The upgrade stalls because there is no etcd snapshot to restore.",
         "Add a first `[[strategy.stage]]` that takes an etcd snapshot.",
-        "Give the new stage these keys: name = \"backup\", \
-         groups = \"masters\", first = 1, steps = [\"etcd-snapshot\"].",
+        "Give the new `[[strategy.stage]]` these keys: name = \"backup\", groups = \"masters\", first = 1, steps = \
+         [\"etcd-snapshot\"].",
     ],
     law: Some("completion"),
     drains: false,

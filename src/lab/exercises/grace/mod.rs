@@ -17,8 +17,9 @@ pub const LAB: Lab = Lab {
     open: &["app.web.grace", "app.web.pre_stop"],
     hints: &[
         "The termination grace period includes the time of the preStop hook.",
-        "From SIGTERM to SIGKILL, the process has `grace` minus `pre_stop`.",
-        "`grace = \"60s\"` leaves 40 s after the preStop hook.",
+        "The time from SIGTERM to SIGKILL is the termination grace period (`grace`) minus the preStop hook \
+         (`pre_stop`).",
+        "Set `grace = \"60s\"`, which leaves the process 40 s after the preStop hook.",
     ],
     law: Some("no-exposure"),
     drains: false,

@@ -16,7 +16,7 @@ pub const LAB: Lab = Lab {
           replaced only after the new one is up and cluster validation passes.",
     open: &["strategy.name"],
     hints: &[
-        "Three etcd members tolerate one failure. How many are down here?",
+        "Three etcd members tolerate one failure. How many does this upgrade plan take down at once?",
         "Each control-plane node must be back before the next is stopped.",
         "Choose a strategy that replaces one node at a time: `kops-1.15`.",
     ],

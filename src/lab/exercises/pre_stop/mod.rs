@@ -12,13 +12,13 @@ pub const LAB: Lab = Lab {
     real: include_str!("real.txt"),
     start: include_str!("start.toml"),
     solution: include_str!("solution.toml"),
-    why: "The hook keeps the process serving for 10 s after the eviction. By then kube-proxy on every node has \
-          removed the pod from its rules, so the pod receives no new connections when it stops listening.",
+    why: "The preStop hook keeps the process serving for 10 s after the eviction. By then kube-proxy on every node \
+         has removed the pod from its rules, so the pod receives no new connections when it stops listening.",
     open: &["app.web.pre_stop"],
     hints: &[
         "How long after an eviction does kube-proxy still route to the pod?",
         "A preStop hook that sleeps delays SIGTERM, so the pod keeps serving.",
-        "`pre_stop = \"10s\"` is longer than the slowest kube-proxy update.",
+        "Set `pre_stop = \"10s\"`, so that the preStop hook outlasts the slowest kube-proxy update.",
     ],
     law: Some("no-exposure"),
     drains: false,

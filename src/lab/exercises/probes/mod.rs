@@ -18,7 +18,7 @@ pub const LAB: Lab = Lab {
     hints: &[
         "Without a probe, the kubelet cannot tell if the process listens.",
         "A pod receives no traffic until its readiness probe succeeds.",
-        "Add `readiness = { period = \"2s\", failure_threshold = 2 }`.",
+        "Add a readiness probe to the workload: `readiness = { period = \"2s\", failure_threshold = 2 }`.",
     ],
     law: Some("no-exposure"),
     drains: false,

@@ -18,7 +18,8 @@ pub const LAB: Lab = Lab {
     hints: &[
         "While a control-plane node is replaced, one etcd member is down.",
         "How many etcd members do you need to keep quorum with two down?",
-        "Set `replicas = 5`. Five etcd members tolerate one failure even while a node is being replaced.",
+        "Set `replicas = 5` for the control plane. Five etcd members tolerate one failure even while a node is being \
+         replaced.",
     ],
     law: Some("etcd-quorum"),
     drains: false,

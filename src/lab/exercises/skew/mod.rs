@@ -17,8 +17,9 @@ pub const LAB: Lab = Lab {
     open: &["strategy.stage"],
     hints: &[
         "`rollproof lab check` shows when the version skew policy is violated.",
-        "Stages run in the order in which they appear in plan.toml.",
-        "Move the stage `masters` before the stage `workers`.",
+        "The stages of the upgrade run in the order in which they appear in plan.toml.",
+        "In plan.toml, move the stage `masters` before the stage `workers`, so that the control plane is upgraded \
+         first.",
     ],
     law: Some("version-skew"),
     drains: false,

@@ -16,8 +16,8 @@ pub const LAB: Lab = Lab {
           is down, the other two are the minimum for quorum, so etcd's failure tolerance is 0.",
     open: &[],
     hints: &[
-        "The timeline has one row per node, in the order of the upgrade.",
-        "The ETCD section shows the lowest number of members that were up.",
+        "The timeline that `rollproof run` prints has one row per node, in the order of the upgrade.",
+        "The ETCD section of the report shows the lowest number of etcd members that were up.",
         "Quorum is two of three etcd members. Can one of those two fail?",
     ],
     law: None,
@@ -31,7 +31,8 @@ pub const LAB: Lab = Lab {
         },
         Question {
             key: "spare",
-            asks: "During that replacement, how many more members can fail without losing quorum?",
+            asks: "While one control-plane node is replaced, how many more etcd members can fail without losing \
+                   quorum?",
             answer: "0",
         },
         Question { key: "after", asks: "Which node pool is upgraded after the control plane?", answer: "workers" },

@@ -18,7 +18,7 @@ pub const LAB: Lab = Lab {
     hints: &[
         "etcd commits writes only while a majority of its members are up.",
         "How many etcd members do you need to keep quorum with one down?",
-        "Set `replicas = 3` and `zones = 3`: one etcd member per zone.",
+        "Set `replicas = 3` and `zones = 3` for the control plane, to get one etcd member per zone.",
     ],
     law: Some("etcd-quorum"),
     drains: false,

@@ -7,17 +7,17 @@ use crate::strategy::beside::setting;
 pub(super) static RECORD: Entry = Entry {
     name: "cluster-autoscaler",
     about: "Cluster Autoscaler: adds nodes for unschedulable pods and removes underutilized nodes.",
-    details: "Manages the node pools that have a `max_size`. On every scan it looks for Pending pods that fit neither \
-              on an existing node nor on one that is being provisioned, and scales up a node group by as many nodes as \
-              they need. If several groups would fit, it picks the one that leaves the least capacity idle (the \
-              default expander from 1.33; random before). An instance that has not registered within \
-              `max_node_provision_time` is abandoned, and its group is put in back-off.\n\nA node is removed if its \
-              requests stay below `utilization_threshold` for `unneeded_time` and all of its pods fit elsewhere. Up to \
-              ten empty nodes are removed at once, other nodes one at a time. Each node is tainted (simulated as a \
-              cordon) and drained, and evictions that a PodDisruptionBudget (PDB) blocks are retried for up to two \
-              minutes. A node is skipped if one of its pods has a PDB that currently allows no eviction.\n\nThe \
-              autoscaler is unaware of upgrades: it treats surge nodes and nodes that the upgrade has drained as \
-              unneeded. Its timers start at the beginning of the run.",
+    details: "The Cluster Autoscaler manages the node pools that have a `max_size`. On every scan it looks for Pending \
+         pods that fit neither on an existing node nor on one that is being provisioned, and scales up a node group \
+         by as many nodes as they need. If several groups would fit, it picks the one that leaves the least capacity \
+         idle (the default expander from 1.33; random before). An instance that has not registered within \
+         `max_node_provision_time` is abandoned, and its group is put in back-off.\n\nA node is removed if its \
+         requests stay below `utilization_threshold` for `unneeded_time` and all of its pods fit elsewhere. Up to \
+         ten empty nodes are removed at once, other nodes one at a time. Each node is tainted (simulated as a \
+         cordon) and drained, and evictions that a PodDisruptionBudget (PDB) blocks are retried for up to two \
+         minutes. A node is skipped if one of its pods has a PDB that currently allows no eviction.\n\nThe \
+         autoscaler is unaware of upgrades: it treats surge nodes and nodes that the upgrade has drained as \
+         unneeded. Its timers start at the beginning of the run.",
     settings: &SETTINGS,
     sources: &[FAQ, "kubernetes/autoscaler cluster-autoscaler/config/const.go, core/scaledown, core/scaleup"],
 };

@@ -187,7 +187,11 @@ impl Controllers {
 
     /// A machine, in order of its id, in failure domain `zone`; its Node object may not exist yet.
     pub fn add_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>, zone: u32, _ctx: &mut Ctx<'_>) {
-        debug_assert_eq!(node.index(), self.machines.len(), "nodes must be added in index order");
+        debug_assert_eq!(
+            node.index(),
+            self.machines.len(),
+            "a node was added to the simulated controllers out of index order"
+        );
         self.machines.push(Machine { name, pool, zone: ZoneId(zone), gone: false, holds_volumes: false });
     }
 

@@ -13,13 +13,13 @@ const TERMS_REMEMBERED: Term = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Broken {
     /// Two members led in one term.
-    #[error("two members were leader in term {term}")]
+    #[error("two etcd members were leader in term {term}")]
     ElectionSafety {
         /// The term.
         term: u32,
     },
     /// A member voted for two candidates in one term.
-    #[error("member {member} voted twice in term {term}")]
+    #[error("etcd member {member} voted twice in term {term}")]
     OneVotePerTerm {
         /// The voter.
         member: u32,
@@ -27,7 +27,7 @@ pub enum Broken {
         term: u32,
     },
     /// Two logs agree on an entry and differ before it.
-    #[error("the logs of members {one} and {other} both contain entry {index} but differ before it")]
+    #[error("the logs of etcd members {one} and {other} both contain entry {index} but differ before it")]
     LogMatching {
         /// A member.
         one: u32,
@@ -37,7 +37,7 @@ pub enum Broken {
         index: u64,
     },
     /// A leader's log lost or changed an entry while it led.
-    #[error("leader {member} overwrote entry {index} of its own log")]
+    #[error("etcd leader {member} overwrote entry {index} of its own log")]
     LeaderAppendOnly {
         /// The leader.
         member: u32,
@@ -45,7 +45,7 @@ pub enum Broken {
         index: u64,
     },
     /// A leader committed, by counting, an entry of an older term.
-    #[error("leader {member} directly committed entry {index} from term {term}, which is not its current term")]
+    #[error("etcd leader {member} directly committed entry {index} from term {term}, which is not its current term")]
     CommitOfOwnTerm {
         /// The leader.
         member: u32,
@@ -55,7 +55,7 @@ pub enum Broken {
         term: u32,
     },
     /// The newest leader lacks a committed entry.
-    #[error("the log of leader {member} is missing committed entry {index}")]
+    #[error("the log of etcd leader {member} is missing committed entry {index}")]
     LeaderCompleteness {
         /// The leader.
         member: u32,
@@ -63,7 +63,7 @@ pub enum Broken {
         index: u64,
     },
     /// A member takes something for committed that is not.
-    #[error("member {member} considers a different entry committed at index {index}")]
+    #[error("etcd member {member} disagrees with another member about the committed entry at index {index}")]
     StateMachineSafety {
         /// The member.
         member: u32,
@@ -71,7 +71,7 @@ pub enum Broken {
         index: u64,
     },
     /// A committed entry is on the disks of less than a majority.
-    #[error("committed entry {index} is persisted on only {disks} members")]
+    #[error("committed etcd log entry {index} is persisted on only {disks} members, fewer than a quorum")]
     CommittedIsDurable {
         /// The entry.
         index: u64,
@@ -79,13 +79,13 @@ pub enum Broken {
         disks: u32,
     },
     /// The commit index went back.
-    #[error("the commit index moved backwards to {index}")]
+    #[error("etcd's commit index moved backwards to {index}")]
     CommitMonotone {
         /// The new, lower index.
         index: u64,
     },
     /// A write that a client was told is stored, is not.
-    #[error("acknowledged write {index} was lost")]
+    #[error("etcd lost write {index} after acknowledging it")]
     AcknowledgedIsStored {
         /// The entry.
         index: u64,

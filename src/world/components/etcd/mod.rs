@@ -337,7 +337,11 @@ impl Etcd {
     /// The same for each of them.
     pub(crate) fn serving_now(&self) -> impl Fn(MasterId) -> bool + use<> {
         let serving = self.shown.serving;
-        debug_assert_eq!(serving, self.serving(), "every change to the set of serving etcd members must be announced");
+        debug_assert_eq!(
+            serving,
+            self.serving(),
+            "the set of serving etcd members changed without notifying the rest of the simulation"
+        );
         move |member| member.0 < Set::BITS && serving & (1 << member.0) != 0
     }
 

@@ -184,7 +184,11 @@ impl Kubelets {
     /// A machine whose kubelet is not running yet. `name` is the machine's lineage, `client` its kubelet's API
     /// client, `pool` its group; `None` for a master. Machines are added in the order of their ids.
     pub fn add(&mut self, node: NodeId, name: Name, client: ClientId, pool: Option<PoolId>, ctx: &mut Ctx<'_>) {
-        debug_assert_eq!(self.nodes.len(), node.index(), "nodes must be added in index order");
+        debug_assert_eq!(
+            self.nodes.len(),
+            node.index(),
+            "a node was added to the simulated kubelets out of index order"
+        );
         if self.nodes.is_empty() {
             self.share_processors = ctx.spec.apps.iter().any(|app| app.latency_busy.is_some());
             self.cni = ctx.spec.apps.iter().any(|app| app.is_cni);

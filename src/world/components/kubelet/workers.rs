@@ -87,7 +87,7 @@ impl Workers {
 
     /// Adds the worker of a pod that has none.
     pub(super) fn insert(&mut self, pod: PodId, worker: Worker) {
-        debug_assert!(!self.has(pod), "a pod must have only one pod worker");
+        debug_assert!(!self.has(pod), "the simulated kubelet started a second pod worker for the same pod");
         *self.places.entry(pod, NOWHERE) = self.busy.put(worker);
     }
 

@@ -89,7 +89,11 @@ impl Classes {
             let from = self.looks % nodes.len().div_ceil(CHECKED).max(1) * CHECKED;
             for node in (from..nodes.len()).take(CHECKED).map(NodeId::from_index) {
                 let (word, bit) = bit_of(node);
-                assert_eq!(class.scores[word].get(bit), anew(node), "a cached node score is out of date");
+                assert_eq!(
+                    class.scores[word].get(bit),
+                    anew(node),
+                    "the simulated scheduler's cached score for a node is out of date"
+                );
             }
         }
     }

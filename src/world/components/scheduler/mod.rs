@@ -90,7 +90,11 @@ impl Schedulers {
 
     /// A machine, in order of its id; its Node object may not exist yet. `pool` of `None` is a master.
     pub fn add_node(&mut self, node: NodeId, _name: Name, pool: Option<PoolId>, zone: u32, ctx: &mut Ctx<'_>) {
-        debug_assert_eq!(node.index(), self.machines.len(), "nodes must be added in order of their id");
+        debug_assert_eq!(
+            node.index(),
+            self.machines.len(),
+            "a node was added to the simulated scheduler out of index order"
+        );
         let site = Site { node: Some(node), pool, zone: ZoneId(zone) };
         self.machines.push(Machine { site, capacity: ctx.store.layout().capacity(ctx.spec, site) });
     }

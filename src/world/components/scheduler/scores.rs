@@ -23,7 +23,10 @@ impl Scores {
     }
 
     pub(super) fn set(&mut self, node: u64, score: Option<i32>) {
-        debug_assert!(score.is_none_or(|score| score >> DIGITS == 0), "a node score is too large to store");
+        debug_assert!(
+            score.is_none_or(|score| score >> DIGITS == 0),
+            "the simulated scheduler computed a node score that is too large to store"
+        );
         let with = |nodes: u64, inside: bool| nodes & !node | (node * u64::from(inside));
         self.open = with(self.open, score.is_some());
         for (place, digit) in self.digits.iter_mut().enumerate() {
