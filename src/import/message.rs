@@ -15,6 +15,8 @@ pub mod code {
     pub const DOUBTFUL: &str = "E0303";
     /// What was asked for does not go with the files.
     pub const OPTION: &str = "E0304";
+    /// A live cluster refused to list a kind. The message's `place` is the kind, such as `Node`.
+    pub const DENIED: &str = "E0320";
 }
 
 /// Something to be said of a file, or of all of them.
