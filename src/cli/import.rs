@@ -1,17 +1,20 @@
 //! `rollproof import`: the files of a cluster to a scenario on stdout, and what came of them to stderr.
 
-use rollproof::import::{self, Files, GATHER, Imported, Options, Wanted};
+use rollproof::import::{self, GATHER, Imported, Options, Wanted};
+use rollproof::report::formats::reproduce;
 use rollproof::scenario;
 
 use super::args::{Args, Form, Import};
 use super::exit::{Exit, Failure};
+use super::manifests;
 use super::stdin;
 use super::terminal::Terminal;
 
 /// Prints the scenario, after it has been read as every command would read it.
 pub(crate) fn import(args: &Args, asked: &Import, terminal: &mut Terminal) -> Result<Exit, Failure> {
     if asked.print_command {
-        terminal.print(&format!("{GATHER}\n"))?;
+        let command = gather_command(asked, terminal)?;
+        terminal.print(&format!("{command}\n"))?;
         return Ok(Exit::Holds);
     }
     let imported = read(asked, terminal)?;
@@ -35,6 +38,12 @@ pub(crate) fn import(args: &Args, asked: &Import, terminal: &mut Terminal) -> Re
     Ok(Exit::Holds)
 }
 
+fn gather_command(asked: &Import, terminal: &Terminal) -> Result<String, Failure> {
+    let Some(context) = &asked.sources.context else { return Ok(GATHER.to_owned()) };
+    let words = import::gather_command(context, terminal.interrupt().flag());
+    words.map(|words| reproduce(&words)).map_err(|error| manifests::failure(&error, terminal))
+}
+
 fn read(asked: &Import, terminal: &Terminal) -> Result<Imported, Failure> {
     let paths: Vec<_> = asked.paths.iter().chain(&asked.filename).cloned().collect();
     let bytes = if paths.iter().any(|path| path.as_os_str() == "-") { stdin::read(terminal)? } else { Vec::new() };
@@ -45,6 +54,6 @@ fn read(asked: &Import, terminal: &Terminal) -> Result<Imported, Failure> {
     };
     let options = Options { to: asked.to.clone(), strategy: asked.strategy.clone(), wanted };
     let unusable = |unusable: import::Unusable| Failure::Input(unusable.to_string());
-    let files = Files::read(&paths, &mut &*bytes).map_err(unusable)?;
+    let files = manifests::read(paths, &asked.sources, &bytes, terminal)?;
     import::import(&files, &options).map_err(unusable)
 }

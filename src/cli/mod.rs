@@ -23,6 +23,7 @@ mod init;
 mod interrupt;
 mod journal;
 mod lab;
+mod manifests;
 mod manual;
 mod merge;
 mod pace;

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Component, Path, PathBuf};
 
-use rollproof::import::{self, Files, Imported, Options, Unusable, import, is_manifests};
+use rollproof::import::{self, Imported, Options, import, is_manifests};
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
 use rollproof::scenario::shipped::{self, Shipped};
@@ -14,6 +14,7 @@ use super::args::Plan;
 use super::catalogue;
 use super::exit::Failure;
 use super::files::RunFolder;
+use super::manifests;
 use super::stdin;
 use super::terminal::Terminal;
 
@@ -35,9 +36,32 @@ pub(crate) fn load(plan: &Plan, terminal: &Terminal) -> Result<Scenario, Failure
     Source::of(plan, terminal)?.scenario(plan)
 }
 
-/// Whether the argument stands for standard input. A file of this name is `./-`.
+/// The positional arguments. There may be none with `--context`.
+fn paths(plan: &Plan) -> impl Iterator<Item = &PathBuf> {
+    plan.scenario.iter().chain(&plan.more)
+}
+
+/// Whether an argument is `-`. A file of this name is `./-`.
 fn is_stdin(plan: &Plan) -> bool {
-    std::iter::once(&plan.scenario).chain(&plan.more).any(|path| path == Path::new("-"))
+    paths(plan).any(|path| path == Path::new("-"))
+}
+
+/// Whether the only argument is a scenario file or a scenario name, as opposed to manifests or standard input.
+pub(crate) fn names_scenario(plan: &Plan) -> bool {
+    let is_scenario = |path: &PathBuf| match path.try_exists() {
+        Ok(true) => !path.is_dir() && !holds_manifests(path),
+        Ok(false) | Err(_) => path.to_str().and_then(Source::named).is_some(),
+    };
+    plan.more.is_empty() && !is_stdin(plan) && plan.scenario.as_ref().is_some_and(is_scenario)
+}
+
+/// Refuses `--context` and `--render` for a scenario, which would ignore them.
+fn reject_sources(plan: &Plan) -> Result<(), Failure> {
+    let Some(option) = manifests::words(&plan.sources).into_iter().next() else { return Ok(()) };
+    Err(Failure::Input(format!(
+        "error: {option} applies to Kubernetes manifests, but the input is a scenario\n  help: omit either {option} or \
+         the scenario"
+    )))
 }
 
 impl Source {
@@ -47,12 +71,17 @@ impl Source {
         if is_stdin(plan) {
             let bytes = stdin::read(terminal)?;
             let manifests = !plan.more.is_empty() || is_manifests(&bytes);
-            return if manifests { Source::manifests(plan, &bytes, terminal) } else { Ok(Source::Stdin(bytes)) };
+            return match manifests {
+                true => Source::manifests(plan, &bytes, terminal),
+                false => reject_sources(plan).map(|()| Source::Stdin(bytes)),
+            };
         }
-        let path = &plan.scenario;
-        if names_manifests(plan) {
+        if names_scenario(plan) {
+            reject_sources(plan)?;
+        }
+        let Some(path) = plan.scenario.as_ref().filter(|_| !names_manifests(plan)) else {
             return Source::manifests(plan, &[], terminal);
-        }
+        };
         let there = path.symlink_metadata().is_ok();
         let named = if there { None } else { path.to_str().and_then(Source::named) };
         Ok(named.unwrap_or_else(|| Source::File(path.clone())))
@@ -60,16 +89,16 @@ impl Source {
 
     /// The scenario that an import makes of manifests, told in a line.
     fn manifests(plan: &Plan, stdin: &[u8], terminal: &Terminal) -> Result<Source, Failure> {
-        let paths: Vec<PathBuf> = std::iter::once(&plan.scenario).chain(&plan.more).cloned().collect();
         let options = Options { to: plan.to.clone(), ..Options::default() };
-        let refused = |unusable: Unusable| {
-            let meant = hidden(&plan.scenario).map(|file| format!("  help: did you mean `{file}`?\n"));
-            Failure::Input(format!("{unusable}{}", meant.unwrap_or_default()))
+        let with_hint = |failure: Failure| match (failure, plan.scenario.as_deref().and_then(hidden)) {
+            (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
+            (failure, _) => failure,
         };
-        let files = Files::read(&paths, &mut &*stdin).map_err(refused)?;
-        let imported = import(&files, &options).map_err(refused)?;
+        let files =
+            manifests::read(paths(plan).cloned().collect(), &plan.sources, stdin, terminal).map_err(with_hint)?;
+        let imported = import(&files, &options).map_err(|error| with_hint(Failure::Input(error.to_string())))?;
         let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
-        words.extend(paths.iter().map(|path| path.to_string_lossy().into_owned()));
+        words.extend(input_words(plan));
         words.extend(plan.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
         let command = reproduce(&words);
         let doubts = match imported.messages.len() {
@@ -162,9 +191,10 @@ fn target(to: &str) -> Result<String, Failure> {
     }
 }
 
-/// Whether the arguments are manifests: a folder, several files, or one that holds some.
+/// Whether the input is manifests: a live cluster, a directory, several files, or one file that contains manifests.
 fn names_manifests(plan: &Plan) -> bool {
-    plan.scenario.is_dir() || !plan.more.is_empty() || holds_manifests(&plan.scenario)
+    let is_manifests = |path: &PathBuf| path.is_dir() || holds_manifests(path);
+    plan.sources.context.is_some() || !plan.more.is_empty() || paths(plan).any(is_manifests)
 }
 
 /// Whether a file is there and holds manifests, by its ending or else by how it begins.
@@ -193,10 +223,21 @@ pub(crate) fn words(plan: &Plan, folder: &RunFolder) -> Vec<String> {
     given(plan)
 }
 
+/// The file that reports name as the source of the result. For standard input or a live cluster, it is the saved
+/// scenario.
+pub(crate) fn origin(plan: &Plan, folder: &RunFolder) -> String {
+    let named = plan.scenario.clone().filter(|_| !is_stdin(plan));
+    named.unwrap_or_else(|| folder.path().join(KEPT)).to_string_lossy().into_owned()
+}
+
+/// The arguments and options that select the input.
+fn input_words(plan: &Plan) -> Vec<String> {
+    paths(plan).map(|path| path.to_string_lossy().into_owned()).chain(manifests::words(&plan.sources)).collect()
+}
+
 /// The words that named this plan in this command.
 pub(crate) fn given(plan: &Plan) -> Vec<String> {
-    let mut words = vec![plan.scenario.to_string_lossy().into_owned()];
-    words.extend(plan.more.iter().map(|path| path.to_string_lossy().into_owned()));
+    let mut words = input_words(plan);
     if let Some(to) = &plan.to {
         words.extend(["--to".to_owned(), to.clone()]);
     }

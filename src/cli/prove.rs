@@ -117,7 +117,8 @@ fn written(
 ) -> Result<Vec<String>, Failure> {
     folder.write("certificate.json", json::render(&certificate::certificate(plan, ask, proof)).as_bytes())?;
     let words = plan::words(&asked.plan, folder);
-    let origin = Origin { path: &words[0], command: &formats::reproduce(&again(&words, asked)) };
+    let origin =
+        Origin { path: &plan::origin(&asked.plan, folder), command: &formats::reproduce(&again(&words, asked)) };
     also(folder, &asked.write, Found::Proof(proof), origin)?;
     let plain = Style { color: false, command: reproduce(folder, proof) };
     keep(folder, proof, &plain)?;

@@ -67,7 +67,7 @@ fn written(run: &Run, plan: &Scenario, finished: &sim::Finished, terminal: &Term
     let folder = RunFolder::prepare(&run.out, &plan.name, &plan.hash, run.seed)?;
     let words = plan::words(&run.plan, &folder);
     let command = command(&words, run.seed);
-    let origin = Origin { path: &words[0], command: &reproduce(&command) };
+    let origin = Origin { path: &plan::origin(&run.plan, &folder), command: &reproduce(&command) };
     also(&folder, &run.write, Found::Run(&finished.outcome, finished.trace.as_ref()), origin)?;
     keep(&folder, finished, &scenario::document(plan))?;
     index::keep(&run.out)?;
@@ -137,7 +137,7 @@ fn text_of(text: &str) -> std::borrow::Cow<'_, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::args::Plan;
+    use crate::cli::args::{Plan, Sources};
     use rollproof::observe::trace::Trace;
     use rollproof::sim::Outcome;
     use rollproof::sim::outcome::*;
@@ -174,7 +174,8 @@ mod tests {
         let overrides = vec!["app.web.replicas=3".to_owned()];
         let plan = |scenario: &str| {
             let plan = Plan {
-                scenario: scenario.into(),
+                scenario: Some(scenario.into()),
+                sources: Sources::default(),
                 more: Vec::new(),
                 to: None,
                 overrides: overrides.clone(),

@@ -47,7 +47,7 @@ pub(super) fn doubts(objects: &[Object<'_>], names: &[String]) -> Vec<Message> {
             found.push(message.help(format!("migrate the manifest to {}", gone.instead)));
         }
     }
-    gaps(objects, &mut found);
+    warn_if_no_workloads(objects, &mut found);
     found
 }
 
@@ -83,9 +83,7 @@ fn quoted_numbers(at: At<'_>, names: &[String], found: &mut Vec<Message>) {
     at.items().for_each(|item| quoted_numbers(item, names, found));
 }
 
-/// Live pods without what goes with them: `kubectl get all` has no budgets, `kubectl cluster-info dump` neither budgets
-/// nor StatefulSets.
-fn gaps(objects: &[Object<'_>], found: &mut Vec<Message>) {
+fn warn_if_no_workloads(objects: &[Object<'_>], found: &mut Vec<Message>) {
     let has = |kind: Kind| objects.iter().any(|object| object.kind == kind);
     let pods = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod, Kind::Job];
     if !pods.into_iter().any(has) && !objects.iter().any(is_pods) {
@@ -93,15 +91,6 @@ fn gaps(objects: &[Object<'_>], found: &mut Vec<Message>) {
         found.push(
             Message::warning(code::DOUBTFUL, "", text)
                 .help("include the manifests of your Deployments, StatefulSets and DaemonSets"),
-        );
-    }
-    let live = objects.iter().any(|object| object.kind == Kind::Pod && object.at.get("status.phase").is_some());
-    if live && !has(Kind::Budget) {
-        let text = "the input contains live pods but no PodDisruptionBudgets; `kubectl get all` and `kubectl \
-             cluster-info dump` omit them";
-        found.push(
-            Message::warning(code::DOUBTFUL, "", text)
-                .help(format!("include PodDisruptionBudgets in the export:\n    {}", super::GATHER)),
         );
     }
 }

@@ -15,8 +15,13 @@ pub mod code {
     pub const DOUBTFUL: &str = "E0303";
     /// What was asked for does not go with the files.
     pub const OPTION: &str = "E0304";
-    /// A live cluster refused to list a kind. The message's `place` is the kind, such as `Node`.
+    /// A live cluster did not list a kind that could change the verdict. The message's `place` is the kind, such as
+    /// `Node` or `Cluster.postgresql.cnpg.io`.
     pub const DENIED: &str = "E0320";
+    /// A live cluster did not list a custom kind that cannot change the verdict.
+    pub const NOT_LISTED: &str = "E0321";
+    /// kubectl, kustomize or helm is missing or failed.
+    pub const PROGRAM: &str = "E0322";
 }
 
 /// Something to be said of a file, or of all of them.

@@ -26,9 +26,12 @@
 mod apps;
 mod compose;
 mod doubts;
+mod incomplete_dump;
 mod inner_form;
+mod input;
 mod json;
 mod kinds;
+mod live;
 mod machine_size;
 mod machines;
 mod message;
@@ -40,8 +43,10 @@ mod page;
 mod pattern;
 mod pieces;
 mod plan;
+mod program;
 mod quantity;
 mod read;
+mod render;
 mod room;
 mod selector;
 mod sheet;
@@ -56,6 +61,8 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
+pub use input::Input;
+pub use live::{GATHER, gather_command};
 pub use message::{Message, Unusable, code};
 pub use objects::Wanted;
 pub use pattern::Pattern;
@@ -92,7 +99,8 @@ pub struct Options {
 /// Where there is no object, or what is asked for cannot be.
 pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
     let plan = plan::plan(options.to.as_deref(), options.strategy.as_deref());
-    let plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
+    let mut plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
+    plan.server_version = files.live.as_ref().map(|live| live.server_version);
     let mut objects = objects::objects(files, &options.wanted);
     let mut messages = files.messages.clone();
     messages.extend(one_cluster::one_cluster(&mut objects));
@@ -102,6 +110,9 @@ pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
         return Err(Unusable { messages });
     }
     messages.extend(doubts::doubts(&objects, &files.names));
+    if files.live.is_none() {
+        messages.extend(incomplete_dump::warnings(&objects));
+    }
     let place = |at: At<'_>| page::place(at.spot(), &files.names);
     let composed = compose::compose(&objects, &plan, &place);
     messages.extend(composed.messages.iter().cloned());
@@ -116,14 +127,14 @@ fn none_found(said: &[Message], others: bool) -> Message {
             "the input contains no rendered manifests; render them first with the command shown above",
         );
     }
+    if said.iter().any(|message| message.code == code::DENIED) {
+        return Message::error(code::NO_OBJECT, "", "no workloads or Nodes could be read from the cluster")
+            .help("get the cluster-wide `list` permissions named above, or pass manifests instead of --context");
+    }
     let text = match others {
         true => "the input contains no workloads, Nodes or cluster definitions, so there is nothing to simulate",
         false => "the input contains no Kubernetes objects",
     };
     Message::error(code::NO_OBJECT, "", text)
-        .help(format!("export the relevant objects from a live cluster:\n    {GATHER}"))
+        .help("read a live cluster with --context NAME, or export it with `$(rollproof import --print-command)`")
 }
-
-/// The command that gathers all that an import reads from a live cluster.
-pub const GATHER: &str = "kubectl get nodes,deploy,sts,ds,rs,pods,pdb,svc,ing,hpa,pvc,pv,sc,priorityclass,ns,\
-                          validatingwebhookconfigurations,mutatingwebhookconfigurations,apiservices -A -o yaml";

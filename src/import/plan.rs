@@ -1,5 +1,6 @@
 //! What is asked of the cluster: its name, the version to go to, and who takes it there.
 
+use super::live::ServerVersion;
 use super::machines::Cluster;
 use super::message::{Message, code};
 use super::sheet::{Known, Origin, Table, quoted};
@@ -12,6 +13,8 @@ use crate::strategy::catalog;
 pub(super) struct Plan<'o> {
     pub(super) to: Option<Version>,
     pub(super) strategy: Option<&'o str>,
+    /// Known only for a live cluster.
+    pub(super) server_version: Option<ServerVersion>,
 }
 
 /// Refuses what cannot be meant.
@@ -28,7 +31,7 @@ pub(super) fn plan<'o>(to: Option<&str>, strategy: Option<&'o str>) -> Result<Pl
         };
         return Err(Message::error(code::OPTION, "--strategy", unknown.to_string()).help(help));
     }
-    Ok(Plan { to: target.transpose()?, strategy })
+    Ok(Plan { to: target.transpose()?, strategy, server_version: None })
 }
 
 pub(super) fn head(cluster: &Cluster) -> Table {
@@ -40,8 +43,13 @@ pub(super) fn head(cluster: &Cluster) -> Table {
     table
 }
 
-/// The version that the upgrade begins at.
+/// The version that the upgrade starts from.
 fn from(cluster: &Cluster, plan: &Plan<'_>) -> Known<Version> {
+    // If the control plane is already at the target, the rest of the upgrade starts from the version of the nodes.
+    let is_start = |server: &ServerVersion| cluster.version.is_none() || plan.to.is_none_or(|to| server.version < to);
+    if let Some(server) = plan.server_version.filter(is_start) {
+        return Known::taken(server.version, server.spot);
+    }
     match (&cluster.version, plan.to) {
         (Some(known), _) => known.clone(),
         (None, Some(to)) if to.minor > 0 => Known::guessed(

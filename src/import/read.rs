@@ -40,6 +40,7 @@ pub struct Files {
     pub(super) names: Vec<String>,
     pub(super) documents: Vec<Document>,
     pub(super) messages: Vec<Message>,
+    pub(super) live: Option<super::live::Live>,
     bytes: u64,
 }
 
@@ -72,7 +73,7 @@ impl Files {
         files.checked()
     }
 
-    fn checked(self) -> Result<Files, Unusable> {
+    pub(super) fn checked(self) -> Result<Files, Unusable> {
         let failed = self.messages.iter().any(|message| message.is_error);
         if failed { Err(Unusable { messages: self.messages }) } else { Ok(self) }
     }
@@ -207,7 +208,7 @@ impl Files {
     }
 
     /// The documents of a file's bytes.
-    fn bytes(&mut self, name: String, bytes: Vec<u8>, is_named: bool) {
+    pub(super) fn bytes(&mut self, name: String, bytes: Vec<u8>, is_named: bool) {
         self.bytes += bytes.len() as u64;
         let file = self.names.len() as u32;
         self.names.push(name.clone());

@@ -13,9 +13,13 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 
 use super::{Args, Command, Plan};
+use crate::cli::plan::names_scenario;
 
 /// The variable for `--set`.
 pub(super) const SET: &str = "ROLLPROOF_SET";
+
+/// The variable for `--context`.
+pub(super) const CONTEXT: &str = "ROLLPROOF_CONTEXT";
 
 /// Pairs of argument ids: the variable of the first is ignored when the second is on the command line.
 const OVERRIDDEN_BY: [(&str, &str); 5] =
@@ -45,7 +49,11 @@ pub(super) fn switch() -> BoolishValueParser {
 
 /// Parses the arguments and environment of this process.
 pub(crate) fn parse() -> Result<Parsed, UsageError> {
-    let typed = without_variables().try_get_matches().map_err(|error| {
+    // This variable makes the input argument optional, so even the first pass must see it.
+    let has_context = std::env::var_os(CONTEXT).is_some_and(|name| !name.is_empty());
+    let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(CONTEXT.as_ref());
+    let first_pass = map_args(Args::command(), &|arg| if is_kept(&arg) { arg } else { arg.env(None) });
+    let typed = first_pass.try_get_matches().map_err(|error| {
         let error = match error.kind() {
             ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
                 let documented = map_args(Args::command(), &|arg| arg.hide_env_values(true));
@@ -67,6 +75,11 @@ pub(crate) fn parse() -> Result<Parsed, UsageError> {
         // Overrides are applied after `--to`, so one from the environment would otherwise beat the flag.
         overrides.retain(|setting| !(given.contains("to") && sets_target_version(setting)));
         plan.overrides.splice(..0, overrides);
+    }
+    // A scenario on the command line takes precedence over variables that apply only to manifests.
+    if let Some(plan) = plan_of(&mut args.command).filter(|plan| names_scenario(plan)) {
+        plan.sources.context.take_if(|_| !given.contains("context"));
+        plan.sources.render &= given.contains("render");
     }
     let scenario_variables = SCENARIO_OPTIONS.iter().filter_map(|id| used.get(*id).cloned()).collect();
     Ok(Parsed { args, scenario_variables })

@@ -11,6 +11,9 @@ Examples:
   # Simulate an upgrade of your own Kubernetes manifests
   rollproof run manifests/
 
+  # Simulate an upgrade of a live cluster, read with kubectl
+  rollproof run --context prod
+
 Environment:
   Options marked [env: NAME] can also be set with that environment variable.
   The command line takes precedence, and an empty variable counts as unset.
@@ -42,6 +45,12 @@ Examples:
   # Simulate an upgrade of your own manifests on GKE
   rollproof run manifests/ --strategy gke-surge --to 1.34
 
+  # Simulate an upgrade of a live cluster, read with kubectl
+  rollproof run --context prod
+
+  # Render a kustomization or a Helm chart first
+  rollproof run overlays/prod --render
+
   # Change a setting and use another random seed
   rollproof run upgrade.toml --set app.web.replicas=4 --seed 7";
 
@@ -53,6 +62,9 @@ Examples:
   # Check only PodDisruptionBudgets and etcd quorum, with up to two faults
   rollproof prove upgrade.toml --invariants pdb,etcd-quorum --faults 2
 
+  # Check a live cluster, read with kubectl
+  rollproof prove --context prod
+
   # In CI, fail only on a regression
   rollproof prove upgrade.toml --baseline baseline.json --write junit";
 
@@ -62,7 +74,10 @@ Examples:
   rollproof advise no-prestop --keep app.web.replicas
 
   # Write the fixes for your manifests as a Kustomize component
-  rollproof advise manifests/ --patch fixes/";
+  rollproof advise manifests/ --patch fixes/
+
+  # Suggest fixes for a live cluster, read with kubectl
+  rollproof advise --context prod";
 
 pub(super) const COMPARE: &str = "\
 Examples:
@@ -115,8 +130,12 @@ Examples:
   # Generate a scenario from the manifests of one namespace
   rollproof import manifests/ --namespace shop > upgrade.toml
 
-  # Export a live cluster with kubectl and simulate its upgrade
-  $(rollproof import --print-command) | rollproof run -";
+  # Generate a scenario from a live cluster, or from a Helm chart
+  rollproof import --context prod > upgrade.toml
+  rollproof import charts/shop --render > upgrade.toml
+
+  # Export a live cluster to a file, to simulate it on another machine
+  $(rollproof import --print-command) > cluster.yaml";
 
 pub(super) const LAB: &str = "\
 Examples:

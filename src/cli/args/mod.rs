@@ -12,7 +12,9 @@ use rollproof::import::{Pattern, Selector};
 
 use super::aliases;
 pub(crate) use environment::{Parsed, UsageError, parse, parse_stored};
-pub(crate) use simulation::{Advise, Check, Compare, Explain, Fidelity, Merge, Plan, Prove, Rare, Run, Verify};
+pub(crate) use simulation::{
+    Advise, Check, Compare, Explain, Fidelity, Merge, Plan, Prove, Rare, Run, Sources, Verify,
+};
 
 /// Help heading of the options that every command accepts.
 const GLOBAL: &str = "Global options";
@@ -138,7 +140,7 @@ pub(crate) struct Init {
 #[derive(Debug, clap::Args)]
 pub(crate) struct Import {
     /// Files or directories to import (read recursively), or `-` for stdin
-    #[arg(value_name = "PATH", required_unless_present_any = ["filename", "print_command"])]
+    #[arg(value_name = "PATH", required_unless_present_any = ["filename", "print_command", "context"])]
     pub(crate) paths: Vec<PathBuf>,
 
     /// File or directory to import, as with `kubectl -f`; can be repeated
@@ -149,9 +151,13 @@ pub(crate) struct Import {
     #[arg(long)]
     pub(crate) strict: bool,
 
-    /// Print the kubectl command that exports the needed objects from a live cluster
+    /// Print the kubectl command that exports the needed objects from a live cluster; with --context, the command
+    /// includes that cluster's custom resources
     #[arg(long)]
     pub(crate) print_command: bool,
+
+    #[command(flatten)]
+    pub(crate) sources: Sources,
 
     /// Kubernetes version to upgrade to, such as 1.34 [default: next minor version]
     #[arg(long, env = "ROLLPROOF_TO", value_name = "VERSION", help_heading = simulation::SCENARIO)]

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use clap::builder::NonEmptyStringValueParser;
 use rollproof::prove::Part;
 use rollproof::prove::ask::{FAULTS_MAX, SEEDS_MAX};
 use rollproof::report::formats::Format;
@@ -11,6 +12,7 @@ use crate::cli::values;
 
 // Help headings.
 pub(super) const SCENARIO: &str = "Scenario options";
+const INPUT: &str = "Input options";
 const FAULTS: &str = "Fault injection options";
 const VERDICT: &str = "Verdict options";
 const COMPARISON: &str = "Comparison options";
@@ -19,15 +21,34 @@ const SEARCH: &str = "Search options";
 const EXECUTION: &str = "Execution options";
 const FILES: &str = "Output file options";
 
+/// Sources of manifests other than plain files.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub(crate) struct Sources {
+    /// Read the live cluster of this kubeconfig context with kubectl (read-only, never Secrets), in addition to any
+    /// manifests
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(env = environment::CONTEXT, help_heading = INPUT)]
+    pub(crate) context: Option<String>,
+
+    /// Render each directory that is a kustomization or a Helm chart with your kustomize or helm; never enables plugins
+    #[arg(long, env = "ROLLPROOF_RENDER", value_parser = environment::switch(), help_heading = INPUT)]
+    pub(crate) render: bool,
+}
+
 /// A scenario and the changes that the command line makes to it.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Plan {
-    /// Scenario file, built-in scenario name, Kubernetes manifest file or directory, or `-` for stdin
-    pub(crate) scenario: PathBuf,
+    /// Scenario file, built-in scenario name, Kubernetes manifest file or directory, or `-` for stdin; optional with
+    /// --context
+    #[arg(required_unless_present = "context")]
+    pub(crate) scenario: Option<PathBuf>,
 
     /// Additional manifest files or directories for the same cluster
     #[arg(value_name = "MANIFESTS")]
     pub(crate) more: Vec<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) sources: Sources,
 
     /// Kubernetes version to upgrade to, such as 1.34 [default: from the scenario; for manifests, the next minor
     /// version]

@@ -1,0 +1,50 @@
+//! Reads the manifests that a command names: files, standard input, rendered directories and a live cluster.
+
+use std::path::PathBuf;
+
+use rollproof::import::{Files, Input, Unusable};
+use rollproof::report::safe::escaped;
+
+use super::args::Sources;
+use super::exit::Failure;
+use super::terminal::Terminal;
+
+/// Reads all sources, and prints the ClusterRole for any kinds that the cluster denied.
+pub(crate) fn read(
+    paths: Vec<PathBuf>,
+    sources: &Sources,
+    mut stdin: &[u8],
+    terminal: &Terminal,
+) -> Result<Files, Failure> {
+    let mut input = Input::default();
+    (input.paths, input.context, input.render) = (paths, sources.context.clone(), sources.render);
+    if input.render && !input.has_renderable_path() {
+        terminal.note("note: --render has no effect, because no argument is a kustomization or a Helm chart");
+    }
+    if let Some(context) = &input.context {
+        terminal.note(&format!("reading the cluster of context `{}` with kubectl", escaped(context)));
+    }
+    let files = input.read(&mut stdin, terminal.interrupt().flag()).map_err(|error| failure(&error, terminal))?;
+    if let Some(role) = files.cluster_role() {
+        let role: Vec<_> = role.lines().map(escaped).collect();
+        terminal.note(&format!(
+            "note: RBAC denied some kinds; an administrator can grant them with `kubectl apply`:\n---\n{}\n...",
+            role.join("\n")
+        ));
+    }
+    Ok(files)
+}
+
+/// Ctrl-C also ends kubectl, kustomize and helm, which is not an error in the input.
+pub(crate) fn failure(error: &Unusable, terminal: &Terminal) -> Failure {
+    match terminal.interrupt().happened() {
+        true => Failure::Interrupted("stopped while reading the input".to_owned()),
+        false => Failure::Input(error.to_string()),
+    }
+}
+
+/// The options that select these sources in another command.
+pub(crate) fn words(sources: &Sources) -> Vec<String> {
+    let context = sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
+    context.chain(sources.render.then(|| "--render".to_owned())).collect()
+}

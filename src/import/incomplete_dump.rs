@@ -1,0 +1,107 @@
+//! Warns when a dump of a live cluster shows that it omits objects which affect an upgrade.
+
+use std::collections::BTreeSet;
+
+use super::kinds::Kind;
+use super::message::{Message, code};
+use super::objects::Object;
+
+/// API groups of custom resources that the import reads, and the kinds to ask for.
+const CUSTOM_GROUPS: [(&str, &str); 3] = [
+    ("gateway.networking.k8s.io", "Gateway API routes"),
+    ("networking.istio.io", "Istio VirtualServices"),
+    ("keda.sh", "KEDA ScaledObjects"),
+];
+
+/// Labels that Karpenter puts on its nodes. Source: karpenter `pkg/apis/v1/labels.go`.
+const KARPENTER_LABELS: [&str; 2] = ["karpenter.sh/nodepool", "karpenter.sh/provisioner-name"];
+
+const READ_CUSTOM_RESOURCES: &str = "read the cluster with --context NAME, which includes custom resources";
+
+/// The warnings for input from files. `--context` needs none: it reports each kind that it could not list.
+pub(super) fn warnings(objects: &[Object<'_>]) -> Vec<Message> {
+    let kinds: BTreeSet<Kind> = objects.iter().map(|object| object.kind).collect();
+    let of_kind = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
+    let warning = |text: String, help: &str| Message::warning(code::DOUBTFUL, "", text).help(help);
+    let mut found = Vec::new();
+
+    // Every cluster has these kinds, and only the command from `--print-command` exports them with pods. That command
+    // also asks for PDBs, so the cluster has none.
+    let is_full_export = [Kind::ApiService, Kind::PriorityClass].iter().all(|kind| kinds.contains(kind));
+    let has_live_pods = of_kind(Kind::Pod).any(|pod| pod.at.get("status.phase").is_some());
+    if has_live_pods && !kinds.contains(&Kind::Budget) && !is_full_export {
+        let text = "the input contains live pods but no PodDisruptionBudgets; `kubectl get all` and `kubectl \
+                    cluster-info dump` omit them";
+        let help = "read the cluster with --context NAME, or export it with `$(rollproof import --print-command)`";
+        found.push(warning(text.to_owned(), help));
+    }
+
+    let is_karpenter_node = |node: &Object<'_>| node.labels().iter().any(|(key, _)| KARPENTER_LABELS.contains(key));
+    if !kinds.contains(&Kind::NodePool) && of_kind(Kind::Node).any(is_karpenter_node) {
+        let text = "the input contains Karpenter nodes but no NodePool, so the default disruption budget is assumed";
+        found.push(warning(text.to_owned(), READ_CUSTOM_RESOURCES));
+    }
+
+    let is_rollout = |owner: Option<(&str, &str)>| owner.is_some_and(|(kind, _)| kind == "Rollout");
+    if of_kind(Kind::ReplicaSet).any(|set| is_rollout(set.owner()))
+        && !of_kind(Kind::Deployment).any(|workload| workload.word == "Rollout")
+    {
+        let text = "the input contains ReplicaSets of Argo Rollouts, but no Rollout";
+        found.push(warning(text.to_owned(), READ_CUSTOM_RESOURCES));
+    }
+
+    // The API server registers an APIService for each group of custom resources.
+    for (group, missing) in CUSTOM_GROUPS {
+        let is_served = of_kind(Kind::ApiService).any(|service| service.at.text_at("spec.group") == Some(group));
+        if is_served && !objects.iter().any(|object| object.api.split('/').next() == Some(group)) {
+            let text = format!("the cluster serves {group}, but the input contains no {missing}");
+            found.push(warning(text, READ_CUSTOM_RESOURCES));
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::import::objects::{Wanted, objects};
+    use crate::import::read::Files;
+
+    const POD: &str = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: c, image: i}]}, \
+                       status: {phase: Running}}";
+    const PRIORITY: &str = "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: c}, value: 1}";
+
+    fn api_service(group: &str) -> String {
+        let head = "apiVersion: apiregistration.k8s.io/v1, kind: APIService";
+        format!("{{{head}, metadata: {{name: v1.{group}}}, spec: {{group: {group}}}}}")
+    }
+
+    fn texts(items: &[&str]) -> String {
+        let list = format!("apiVersion: v1\nkind: List\nitems: [{}]\n", items.join(", "));
+        let files = Files::of_text("dump.yaml", &list).unwrap();
+        warnings(&objects(&files, &Wanted::default())).into_iter().map(|warning| warning.text).collect()
+    }
+
+    #[test]
+    fn missing_pdbs_are_reported_only_if_the_export_did_not_ask_for_them() {
+        assert!(texts(&[POD]).contains("no PodDisruptionBudgets"));
+        assert_eq!(texts(&[POD, PRIORITY, &api_service("apps")]), "");
+    }
+
+    #[test]
+    fn custom_resources_that_the_dump_points_to_are_asked_for() {
+        let node = "{apiVersion: v1, kind: Node, metadata: {name: n, labels: {karpenter.sh/nodepool: a}}}";
+        let pool = "{apiVersion: karpenter.sh/v1, kind: NodePool, metadata: {name: a}}";
+        let gateway_api = api_service("gateway.networking.k8s.io");
+        let route = "{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: r}}";
+        let set =
+            "{apiVersion: apps/v1, kind: ReplicaSet, metadata: {name: s, ownerReferences: [{kind: Rollout, name: r}]}}";
+        let rollout = "{apiVersion: argoproj.io/v1alpha1, kind: Rollout, metadata: {name: r}}";
+        for (sign, custom, asked) in
+            [(node, pool, "no NodePool"), (&gateway_api, route, "no Gateway API routes"), (set, rollout, "no Rollout")]
+        {
+            assert!(texts(&[sign]).contains(asked), "{asked}");
+            assert_eq!(texts(&[sign, custom]), "");
+        }
+    }
+}

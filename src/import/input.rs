@@ -1,0 +1,59 @@
+//! Combines the sources of an import: files, rendered directories and a live cluster.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+
+use super::live;
+use super::message::Unusable;
+use super::read::Files;
+use super::render::Renderable;
+
+/// Where an import gets its objects from.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Input {
+    /// Files and directories, or `-` for standard input.
+    pub paths: Vec<PathBuf>,
+    /// The kubeconfig context of a live cluster to read with `kubectl`.
+    pub context: Option<String>,
+    /// Whether a path that is a kustomization or a Helm chart is rendered with `kustomize` or `helm`.
+    pub render: bool,
+}
+
+impl Input {
+    /// Reads every source. Setting `stop` kills a running kubectl, kustomize or helm.
+    ///
+    /// # Errors
+    /// Lists each source that cannot be read. A kind that the cluster refuses to list is a warning, not an error.
+    pub fn read(&self, stdin: &mut dyn Read, stop: &AtomicBool) -> Result<Files, Unusable> {
+        let (mut plain, mut renderable, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for path in self.paths.iter().filter(|path| seen.insert(*path)) {
+            match self.render.then(|| Renderable::at(path)).flatten() {
+                Some(directory) => renderable.push(directory),
+                None => plain.push(path.clone()),
+            }
+        }
+        let mut files = Files::read(&plain, stdin).unwrap_or_else(|unusable| {
+            let mut files = Files::default();
+            files.messages = unusable.messages;
+            files
+        });
+        for directory in renderable {
+            match directory.render(stop) {
+                Ok(manifests) => files.bytes(directory.output_name(), manifests, true),
+                Err(error) => files.messages.push(error),
+            }
+        }
+        if let Some(Err(error)) = self.context.as_ref().map(|context| live::read(context, &mut files, stop)) {
+            files.messages.push(error);
+        }
+        files.checked()
+    }
+
+    /// Whether `render` applies to any of the paths.
+    pub fn has_renderable_path(&self) -> bool {
+        self.paths.iter().any(|path| Renderable::at(path).is_some())
+    }
+}

@@ -1,0 +1,113 @@
+//! Reports the kinds that a cluster did not list, and writes the ClusterRole that grants them.
+//!
+//! The `view` role cannot list most custom resources, and most of those (certificates, DNS records, policies) have no
+//! effect on an upgrade. So a kind is reported with [`code::DENIED`] only if it could change the verdict.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::json;
+
+use super::kubectl::{Cause, Unlisted};
+use super::resources::Resource;
+use super::schema;
+use crate::import::kinds::Kind;
+use crate::import::message::{Message, code};
+
+/// Hex digits of the rules' hash in the role's name. Estimate: enough for the few roles of one cluster.
+const NAME_HASH_DIGITS: usize = 6;
+
+pub(super) struct Report {
+    pub(super) warnings: Vec<Message>,
+    /// YAML for `kubectl apply`.
+    pub(super) cluster_role: Option<String>,
+}
+
+/// `workload_owners` holds kinds as `Kind.group`. `openapi` is called at most once, and only if a schema is needed.
+pub(super) fn report(
+    unlisted: &[Unlisted<'_>],
+    workload_owners: &BTreeSet<String>,
+    openapi: impl FnOnce() -> Vec<u8>,
+) -> Report {
+    let without_pods = LazyCell::new(|| schema::kinds_without_pods(&openapi()));
+    let could_change_verdict = |resource: &Resource| {
+        let (kind, name) = (resource.import_kind(), resource.qualified_kind());
+        let is_read = resource.is_built_in() || !matches!(kind, Kind::Idle | Kind::Other);
+        is_read || workload_owners.contains(&name) || (kind == Kind::Other && !without_pods.contains(&name))
+    };
+    let (needed, harmless): (Vec<&Unlisted<'_>>, Vec<&Unlisted<'_>>) =
+        unlisted.iter().partition(|unlisted| could_change_verdict(unlisted.resource));
+    let role = Role::granting(&needed);
+    let mut warnings: Vec<Message> = needed.iter().map(|unlisted| warning(unlisted, &role)).collect();
+    warnings.extend(harmless.iter().map(|unlisted| {
+        let text = "the cluster did not list this custom kind; it declares no pods and owns no workload, so the \
+                    verdict does not depend on it";
+        Message::warning(code::NOT_LISTED, unlisted.resource.qualified_kind(), text)
+    }));
+    Report { warnings, cluster_role: (!role.rules.is_empty()).then(|| role.manifests()) }
+}
+
+fn warning(unlisted: &Unlisted<'_>, role: &Role<'_>) -> Message {
+    let (kind, name) = (unlisted.resource.qualified_kind(), unlisted.resource.qualified_name());
+    let (problem, help) = match unlisted.cause {
+        Cause::Forbidden { .. } => (
+            format!("RBAC denies listing {name}"),
+            format!("grant `list` on {name} cluster-wide, as the ClusterRole {} printed on stderr does", role.name),
+        ),
+        Cause::ServerError => (
+            format!("the API server failed to list {name}"),
+            format!("run `kubectl get {name} -A` to see the error; check the resource's conversion webhook"),
+        ),
+    };
+    let text = format!("{problem}, so the cluster's {} objects were not read", unlisted.resource.kind);
+    Message::warning(code::DENIED, kind, text).help(help)
+}
+
+/// The warning for an aggregated API that is down. Its kinds are unknown, so the group stands in for them.
+pub(super) fn unavailable_group(group: &str) -> Message {
+    Message::warning(code::DENIED, group, format!("the API group {group} is unavailable, so its objects were not read"))
+        .help("run `kubectl get apiservices` to find the unavailable APIService, and repair or delete it")
+}
+
+/// A ClusterRole for the denied resources.
+struct Role<'a> {
+    /// Depends on the rules and the user, so that applying a later role does not replace an earlier one.
+    name: String,
+    /// Resource names by API group.
+    rules: BTreeMap<&'a str, BTreeSet<&'a str>>,
+    user: Option<&'a str>,
+}
+
+impl<'a> Role<'a> {
+    fn granting(unlisted: &[&'a Unlisted<'a>]) -> Role<'a> {
+        let (mut rules, mut user) = (BTreeMap::<&str, BTreeSet<&str>>::new(), None);
+        for Unlisted { resource, cause } in unlisted {
+            if let Cause::Forbidden { user: named } = cause {
+                rules.entry(&resource.group).or_default().insert(&resource.name);
+                user = user.or(named.as_deref());
+            }
+        }
+        let hash = blake3::hash(json!([rules, user]).to_string().as_bytes()).to_hex();
+        Role { name: format!("rollproof-reader-{}", &hash[..NAME_HASH_DIGITS]), rules, user }
+    }
+
+    /// Names from the cluster are written as JSON, which is valid YAML whatever characters they contain.
+    fn manifests(&self) -> String {
+        let name = &self.name;
+        let header =
+            |kind| format!("apiVersion: rbac.authorization.k8s.io/v1\nkind: {kind}\nmetadata:\n  name: {name}\n");
+        let rule = |(group, resources)| {
+            format!("- apiGroups: {}\n  resources: {}\n  verbs: [\"list\"]\n", json!([group]), json!(resources))
+        };
+        let binding = self.user.map(|user| {
+            format!(
+                "---\n{}roleRef:\n  apiGroup: rbac.authorization.k8s.io\n  kind: ClusterRole\n  name: {name}\n\
+                 subjects:\n- apiGroup: rbac.authorization.k8s.io\n  kind: User\n  name: {}\n",
+                header("ClusterRoleBinding"),
+                json!(user)
+            )
+        });
+        let rules: String = self.rules.iter().map(rule).collect();
+        format!("{}rules:\n{rules}{}", header("ClusterRole"), binding.unwrap_or_default())
+    }
+}

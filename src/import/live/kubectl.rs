@@ -1,0 +1,203 @@
+//! The kubectl calls, and what their errors mean.
+//!
+//! With several resources and `-o json`, `kubectl get` prints the objects that it could list, reports the other
+//! resources on stderr and exits 1. Source: kubectl `pkg/cmd/get/get.go`, `Run` and `printGeneric`.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use super::resources::{self, Discovery, Resource};
+use crate::base::Version;
+use crate::import::message::{Message, code};
+use crate::import::program::{self, Output};
+use crate::import::versions::version;
+
+/// Limit for each HTTP request; kubectl lists in pages. Estimate: many times what a loaded API server needs for one.
+const REQUEST_TIMEOUT: &str = "--request-timeout=30s";
+/// Limit for the first call. The request timeout does not cover a credential plugin that waits for a login. Estimate.
+const CONNECT_LIMIT: Duration = Duration::from_secs(120);
+/// Limit for every other call. Estimate: enough for 150,000 pods.
+const CALL_LIMIT: Duration = Duration::from_secs(1800);
+
+/// Starts an error that the API server returned. The rest of the line can quote an object.
+const SERVER_ERROR: &str = "Error from server";
+/// Starts of errors about the connection or the login, which never quote an object.
+const CONNECTION_ERRORS: [&str; 3] =
+    ["Unable to connect to the server", "The connection to the server", "error: You must be logged in"];
+/// Precedes the aggregated APIs that did not answer, each as `GROUP/VERSION: cause`.
+const INCOMPLETE_DISCOVERY: &str = "unable to retrieve the complete list of server APIs:";
+
+/// A resource that the API server did not list.
+#[derive(Debug)]
+pub(super) struct Unlisted<'r> {
+    pub(super) resource: &'r Resource,
+    pub(super) cause: Cause,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// The user lacks the `list` permission. The error usually names the user.
+    Forbidden { user: Option<String> },
+    /// The server failed, typically because the conversion webhook of a custom resource is down.
+    ServerError,
+}
+
+/// The results of [`Kubectl::list`].
+#[derive(Debug, Default)]
+pub(super) struct Listing<'r> {
+    /// The JSON List that each call printed.
+    pub(super) lists: Vec<Vec<u8>>,
+    pub(super) unlisted: Vec<Unlisted<'r>>,
+}
+
+/// The user's kubectl, bound to a context whose cluster has answered.
+pub(super) struct Kubectl<'a> {
+    context: &'a str,
+    stop: &'a AtomicBool,
+    /// Lines that a wrapper script or a credential plugin prints on stderr even when a call succeeds.
+    notices: BTreeSet<String>,
+}
+
+impl<'a> Kubectl<'a> {
+    /// Asks for the server version, which also tests the context and the connection.
+    pub(super) fn connect(context: &'a str, stop: &'a AtomicBool) -> Result<(Kubectl<'a>, Version), Message> {
+        let mut kubectl = Kubectl { context, stop, notices: BTreeSet::new() };
+        let output = kubectl.run(&["version", "--output=json"], CONNECT_LIMIT)?;
+        if !output.succeeded {
+            return Err(kubectl.connection_failed(&output));
+        }
+        let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let found = printed["serverVersion"]["gitVersion"].as_str().and_then(version);
+        let (server_version, _) = found.ok_or_else(|| kubectl.unexpected_output("version"))?;
+        kubectl.notices = output.stderr.lines().map(|line| line.trim().to_owned()).collect();
+        Ok((kubectl, server_version))
+    }
+
+    /// Finds the resources that the cluster can list. An aggregated API that is down does not fail this.
+    pub(super) fn discover(&self) -> Result<Discovery, Message> {
+        let output = self.run(&["api-resources", "--verbs=list", "--no-headers"], CALL_LIMIT)?;
+        let incomplete = self.errors(&output).find_map(|line| Some(line.split_once(INCOMPLETE_DISCOVERY)?.1));
+        if !output.succeeded && incomplete.is_none() {
+            return Err(self.connection_failed(&output));
+        }
+        let group_versions = incomplete.unwrap_or_default().split(", ").filter_map(|part| part.split_once(": "));
+        let groups = group_versions.filter_map(|(group_version, _)| Some(group_version.trim().split_once('/')?.0));
+        Discovery::parse(&String::from_utf8_lossy(&output.stdout), groups.filter(|group| !group.contains(' ')))
+            .ok_or_else(|| self.unexpected_output("api-resources"))
+    }
+
+    /// Lists the resources in all namespaces. That takes one call, unless the server fails without naming the
+    /// resource; then the set is halved until the failing resource is found.
+    pub(super) fn list<'r>(
+        &self,
+        resources: &[&'r Resource],
+        flags: &[&str],
+        listing: &mut Listing<'r>,
+    ) -> Result<(), Message> {
+        if resources.is_empty() {
+            return Ok(());
+        }
+        let names = resources::argument(resources);
+        let output = self.run(&[&["get", &names, "--all-namespaces", "--output=json"], flags].concat(), CALL_LIMIT)?;
+        let errors: Vec<&str> = if output.succeeded { Vec::new() } else { self.errors(&output).collect() };
+        let denied: Option<Vec<Unlisted<'r>>> = errors.iter().map(|line| forbidden(line, resources)).collect();
+        if let Some(denied) = denied.filter(|denied| output.succeeded || !denied.is_empty()) {
+            if denied.len() < resources.len() {
+                listing.lists.push(output.stdout);
+            }
+            listing.unlisted.extend(denied);
+            return Ok(());
+        }
+        let only_server_errors = !errors.is_empty() && errors.iter().all(|line| line.starts_with(SERVER_ERROR));
+        match resources {
+            &[resource] if only_server_errors && !resource.is_built_in() => {
+                listing.unlisted.push(Unlisted { resource, cause: Cause::ServerError });
+                Ok(())
+            }
+            [_, _, ..] if only_server_errors => {
+                let (first, second) = resources.split_at(resources.len() / 2);
+                self.list(first, flags, listing)?;
+                self.list(second, flags, listing)
+            }
+            _ => Err(self.list_failed(&names, &errors)),
+        }
+    }
+
+    /// The cluster's OpenAPI v2 document, which every authenticated user may read. Empty if it is unavailable.
+    pub(super) fn openapi(&self) -> Vec<u8> {
+        let output = self.run(&["get", "--raw=/openapi/v2"], CALL_LIMIT).ok();
+        output.filter(|output| output.succeeded).map(|output| output.stdout).unwrap_or_default()
+    }
+
+    pub(super) fn unexpected_output(&self, subcommand: &str) -> Message {
+        self.error(format!("the output of `kubectl {subcommand}` is incomplete or not in the expected format"))
+            .help("use a kubectl within one minor version of the cluster, and no wrapper that changes its output")
+    }
+
+    fn run(&self, arguments: &[&str], limit: Duration) -> Result<Output, Message> {
+        let mut command = program::kubectl();
+        command.args(arguments).arg(format!("--context={}", self.context)).arg(REQUEST_TIMEOUT);
+        program::run(&mut command, limit, self.stop).map_err(|error| error.message("kubectl", &self.place()))
+    }
+
+    /// The lines of stderr that may report a failure. An unknown line counts as one, so that a list that broke off
+    /// is never taken for complete.
+    fn errors<'o>(&self, output: &'o Output) -> impl Iterator<Item = &'o str> {
+        let is_harmless = |line: &str| line.is_empty() || line.starts_with("Warning:") || is_log_line(line);
+        output.stderr.lines().map(str::trim).filter(move |line| !is_harmless(line) && !self.notices.contains(*line))
+    }
+
+    /// For calls that read no objects, whose errors are therefore safe to show.
+    fn connection_failed(&self, output: &Output) -> Message {
+        let cause = self.errors(output).collect::<Vec<_>>().join("; ");
+        let help = match cause.contains("context") && cause.contains("does not exist") {
+            true => "run `kubectl config get-contexts` to see the available contexts".to_owned(),
+            false => format!("check your network and login with `kubectl --context {} version`", self.context),
+        };
+        let cause = if cause.is_empty() { "it failed without an error message" } else { &cause };
+        self.error(format!("kubectl cannot read the cluster: {cause}")).help(help)
+    }
+
+    /// Shows only those parts of the errors that cannot quote an object.
+    fn list_failed(&self, names: &str, errors: &[&str]) -> Message {
+        let connection = errors.iter().find(|line| CONNECTION_ERRORS.iter().any(|start| line.starts_with(start)));
+        let status = || errors.iter().rfind(|line| line.starts_with(SERVER_ERROR))?.split(':').next();
+        let is_status_enough = errors.iter().all(|line| line.starts_with(SERVER_ERROR));
+        let cause = connection.copied().or_else(|| status().filter(|_| is_status_enough));
+        self.error(format!("kubectl cannot list the cluster's objects: {}", cause.unwrap_or("the request broke off")))
+            .help(format!("see the full error with `kubectl --context {} get {names} -A -o name`", self.context))
+    }
+
+    fn error(&self, text: String) -> Message {
+        Message::error(code::PROGRAM, self.place(), text)
+    }
+
+    fn place(&self) -> String {
+        format!("--context {}", self.context)
+    }
+}
+
+/// Whether the line has klog's header, such as `E1218 10:00:00.000000`. kubectl reports failures without one.
+fn is_log_line(line: &str) -> bool {
+    let date = line.strip_prefix(['I', 'W', 'E']).and_then(|rest| rest.split_once(' '));
+    date.is_some_and(|(date, _)| date.len() == "MMDD".len() && date.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
+/// The resource that an error line denies, from `User "jo" cannot list resource "nodes" in API group ""`.
+fn forbidden<'r>(line: &str, resources: &[&'r Resource]) -> Option<Unlisted<'r>> {
+    let message = line.strip_prefix(SERVER_ERROR)?.strip_prefix(" (Forbidden)")?;
+    let quoted_after = |words: &str| {
+        let (_, rest) = message.split_once(words)?;
+        serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok()
+    };
+    let resource = match resources {
+        // A proxy or an authorization webhook may use other words.
+        &[only] => only,
+        _ => {
+            let (name, group) = (quoted_after("cannot list resource ")?, quoted_after(" in API group ")?);
+            resources.iter().copied().find(|resource| resource.name == name && resource.group == group)?
+        }
+    };
+    Some(Unlisted { resource, cause: Cause::Forbidden { user: quoted_after("User ") } })
+}

@@ -1,0 +1,86 @@
+//! `--context`: reads a live cluster through the user's kubectl.
+//!
+//! kubectl is asked for the server version, for the served resources, and then for the lists that [`resources`]
+//! selects. Nothing is written to the cluster or to disk, and Secrets are never requested.
+
+mod denied;
+mod documents;
+mod kubectl;
+mod resources;
+mod schema;
+
+use std::sync::atomic::AtomicBool;
+
+use super::message::{Message, Unusable};
+use super::node::Spot;
+use super::read::Files;
+use crate::base::Version;
+use kubectl::{Kubectl, Listing};
+pub use resources::GATHER;
+use resources::Resource;
+
+/// Custom resources in one `kubectl get`. Estimate: their names stay below Windows' limit of 32,767 characters.
+const RESOURCES_PER_CALL: usize = 200;
+
+/// Only warnings about pods can report a failed hook, and a busy cluster has very many other Events.
+const EVENT_FILTER: &str = "--field-selector=type=Warning,involvedObject.kind=Pod";
+
+/// What a live cluster tells besides its objects.
+#[derive(Clone, Debug)]
+pub(super) struct Live {
+    pub(super) server_version: ServerVersion,
+    /// RBAC manifests that grant the denied kinds.
+    cluster_role: Option<String>,
+}
+
+/// The version of the API server, and where it was read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ServerVersion {
+    pub(super) version: Version,
+    pub(super) spot: Spot,
+}
+
+impl Files {
+    /// A ClusterRole and its binding, as YAML, that grant exactly the kinds reported with
+    /// [`code::DENIED`](super::code::DENIED). `None` unless RBAC denied such a kind.
+    pub fn cluster_role(&self) -> Option<&str> {
+        self.live.as_ref()?.cluster_role.as_deref()
+    }
+}
+
+/// Adds the cluster's objects to `files`, with a warning for each kind that could not be listed.
+pub(super) fn read(context: &str, files: &mut Files, stop: &AtomicBool) -> Result<(), Message> {
+    let (kubectl, version) = Kubectl::connect(context, stop)?;
+    let discovery = kubectl.discover()?;
+    let (built_in, custom): (Vec<&Resource>, Vec<&Resource>) =
+        discovery.wanted().partition(|resource| resource.is_built_in());
+    let (events, built_in): (Vec<&Resource>, Vec<&Resource>) =
+        built_in.into_iter().partition(|resource| resource.kind == "Event");
+    let mut listing = Listing::default();
+    kubectl.list(&built_in, &[], &mut listing)?;
+    kubectl.list(&events, &[EVENT_FILTER], &mut listing)?;
+    custom.chunks(RESOURCES_PER_CALL).try_for_each(|chunk| kubectl.list(chunk, &[], &mut listing))?;
+
+    let first = files.documents.len();
+    documents::add(files, listing.lists).map_err(|documents::NotAList| kubectl.unexpected_output("get"))?;
+    let owners = documents::workload_owners(&files.documents[first..]);
+    let report = denied::report(&listing.unlisted, &owners, || kubectl.openapi());
+    files.messages.extend(report.warnings);
+    files.messages.extend(discovery.unavailable_groups.iter().map(|group| denied::unavailable_group(group)));
+
+    let spot = Spot { file: files.names.len() as u32, line: 1 };
+    files.names.push(format!("{}/version", documents::NAME));
+    files.live = Some(Live { server_version: ServerVersion { version, spot }, cluster_role: report.cluster_role });
+    Ok(())
+}
+
+/// The arguments of a kubectl command like [`GATHER`] that also exports the custom resources of this context.
+///
+/// # Errors
+/// If kubectl is missing or cannot reach the cluster.
+pub fn gather_command(context: &str, stop: &AtomicBool) -> Result<Vec<String>, Unusable> {
+    let discovery = Kubectl::connect(context, stop).and_then(|(kubectl, _)| kubectl.discover());
+    let discovery = discovery.map_err(|error| Unusable { messages: vec![error] })?;
+    let names = resources::argument(&discovery.wanted().collect::<Vec<_>>());
+    Ok(["kubectl", "--context", context, "get", &names, "-A", "-o", "yaml"].map(str::to_owned).to_vec())
+}

@@ -1,0 +1,76 @@
+//! Finds the custom kinds whose OpenAPI schema shows that they cannot run pods.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+use serde_json::Value;
+
+/// A field at any depth whose lower-case name contains one of these asks for pods.
+const POD_WORDS: [&str; 7] = ["replica", "instances", "nodecount", "containers", "podtemplate", "podspec", "image"];
+
+/// Fields directly under `spec` that operators use for a pod count or a pod template.
+const POD_FIELDS: [&str; 4] = ["size", "nodes", "members", "template"];
+
+#[derive(Deserialize)]
+struct OpenApi {
+    definitions: BTreeMap<String, Value>,
+}
+
+/// The kinds, each as `Kind.group`, that declare no pods in any served version. Empty if the document is unreadable.
+pub(super) fn kinds_without_pods(openapi: &[u8]) -> BTreeSet<String> {
+    let definitions = serde_json::from_slice::<OpenApi>(openapi).map(|all| all.definitions).unwrap_or_default();
+    let mut may_have_pods: BTreeMap<String, bool> = BTreeMap::new();
+    for schema in definitions.values() {
+        for id in schema["x-kubernetes-group-version-kind"].as_array().into_iter().flatten() {
+            let (Some(kind), Some(group)) = (id["kind"].as_str(), id["group"].as_str()) else { continue };
+            *may_have_pods.entry(format!("{kind}.{group}")).or_default() |= may_run_pods(schema);
+        }
+    }
+    may_have_pods.into_iter().filter(|(_, may)| !may).map(|(kind, _)| kind).collect()
+}
+
+/// An object or a `spec` that lists no fields is free-form, so it may hold anything.
+fn may_run_pods(object: &Value) -> bool {
+    let is_free_form = |schema: &Value| schema["properties"].as_object().is_none_or(serde_json::Map::is_empty);
+    let spec = &object["properties"]["spec"];
+    let mut fields = object["properties"].as_object().into_iter().flatten();
+    is_free_form(object)
+        || (!spec.is_null() && is_free_form(spec))
+        || POD_FIELDS.iter().any(|field| !spec["properties"][field].is_null())
+        || fields.any(|(name, schema)| name != "status" && declares_pods(name, schema))
+}
+
+fn declares_pods(name: &str, schema: &Value) -> bool {
+    let name = name.to_lowercase();
+    let mut fields = schema["properties"].as_object().into_iter().flatten();
+    let mut elements = ["items", "additionalProperties"].into_iter().filter_map(|key| schema.get(key));
+    POD_WORDS.iter().any(|word| name.contains(word))
+        || fields.any(|(name, schema)| declares_pods(name, schema))
+        || elements.any(|schema| declares_pods("", schema))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_complete_schema_without_pod_fields_rules_pods_out() {
+        let with_spec = |spec: Value| json!({ "properties": { "spec": spec, "status": { "properties": {} } } });
+        let with_field = |name: &str, schema: Value| with_spec(json!({ "properties": { name: schema } }));
+        assert!(!may_run_pods(&with_field("dnsNames", json!({ "items": { "type": "string" } }))));
+        assert!(!may_run_pods(&json!({ "properties": { "driver": {}, "status": { "properties": { "image": {} } } } })));
+        for may in [
+            with_field("instances", json!({})),
+            with_field("size", json!({})),
+            with_field("nodeSets", json!({ "items": { "properties": { "podTemplate": {} } } })),
+            with_spec(json!({ "x-kubernetes-preserve-unknown-fields": true })),
+            with_spec(json!({ "$ref": "#/definitions/Spec" })),
+            json!({ "type": "object" }),
+        ] {
+            assert!(may_run_pods(&may), "{may}");
+        }
+        assert!(kinds_without_pods(b"").is_empty());
+    }
+}

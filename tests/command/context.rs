@@ -1,0 +1,362 @@
+//! `--context` and `--render`, with a script standing in for kubectl, kustomize and helm.
+//! `tests/conformance/context.py` checks the same options against the real programs.
+#![cfg(unix)]
+
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use crate::common;
+
+/// Is part of every ConfigMap and environment value.
+const MARKER: &str = "m4rker";
+
+struct Finished {
+    code: Option<i32>,
+    stdout: String,
+    stderr: String,
+}
+
+impl Finished {
+    #[track_caller]
+    fn assert_refused(&self, cause: &str) {
+        assert_eq!((self.code, &*self.stdout), (Some(2), ""), "{}", self.stderr);
+        assert!(self.stderr.contains(cause) && !self.stderr.contains(MARKER), "{cause}: {}", self.stderr);
+    }
+
+    #[track_caller]
+    fn json(&self) -> Value {
+        assert!(matches!(self.code, Some(0 | 1 | 3)), "{}", self.stderr);
+        serde_json::from_str(&self.stdout).unwrap()
+    }
+}
+
+/// A directory with `bin` (all of PATH), `cluster` (the stand-in's answers) and `work` (the working directory).
+struct Sandbox(tempfile::TempDir);
+
+impl Sandbox {
+    /// A cluster of three nodes, where `web` finds the address of `stock` in a ConfigMap.
+    fn new() -> Sandbox {
+        let sandbox = Sandbox(tempfile::tempdir().unwrap());
+        for dir in ["bin", "work"] {
+            fs::create_dir(sandbox.path(dir)).unwrap();
+        }
+        sandbox.install("kubectl");
+        sandbox.append("cluster/api-resources.txt", include_str!("stand_in/api-resources.txt"));
+        sandbox.append("cluster/version.out", r#"{"serverVersion": {"gitVersion": "v1.33.7-eks-1"}}"#);
+        sandbox.serve("nodes", &["a", "b", "c"].map(node));
+        sandbox.serve("deployments.apps", &["web", "stock"].map(deployment));
+        sandbox.serve("services", &["web", "stock"].map(service));
+        sandbox.serve("configmaps", &[config_map()]);
+        sandbox.serve("secrets", &[object("v1", "Secret", "key", json!({ "data": { "key": MARKER } }))]);
+        sandbox
+    }
+
+    fn path(&self, path: &str) -> PathBuf {
+        self.0.path().join(path)
+    }
+
+    fn install(&self, program: &str) {
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/command/stand_in/kubectl");
+        std::os::unix::fs::symlink(script, self.path("bin").join(program)).unwrap();
+    }
+
+    fn append(&self, path: &str, text: &str) {
+        let path = self.path(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::File::options().create(true).append(true).open(path).unwrap().write_all(text.as_bytes()).unwrap();
+    }
+
+    fn serve(&self, resource: &str, objects: &[Value]) {
+        let items: Vec<String> = objects.iter().map(|object| format!("{object:#}\n")).collect();
+        self.append(&format!("cluster/objects/{resource}"), &items.join(","));
+    }
+
+    /// Adds a custom resource, such as `clusters.db.example.com`, to the cluster's discovery.
+    fn define(&self, resource: &str, kind: &str) {
+        let (name, group) = resource.split_once('.').unwrap();
+        self.append("cluster/api-resources.txt", &format!("{name}  {group}/v1  true  {kind}\n"));
+    }
+
+    fn deny(&self, resource: &str) {
+        let (name, group) = resource.split_once('.').unwrap_or((resource, ""));
+        let error = format!(
+            "Error from server (Forbidden): {resource} is forbidden: User \"jo\" cannot list resource \"{name}\" in \
+             API group \"{group}\" at the cluster scope\n"
+        );
+        self.append(&format!("cluster/errors/{resource}"), &error);
+    }
+
+    fn run(&self, line: &str) -> Finished {
+        self.run_with(line, &[])
+    }
+
+    fn run_with(&self, line: &str, variables: &[(&str, &str)]) -> Finished {
+        let mut command = common::rollproof();
+        command.args(line.split(' ')).current_dir(self.path("work")).envs(variables.iter().copied());
+        command.env("PATH", self.path("bin")).env("KUBECONFIG", self.path("kubeconfig"));
+        let output = command.env("STAND_IN", self.path("cluster")).output().unwrap();
+        let text = |bytes| String::from_utf8(bytes).unwrap();
+        Finished { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+    }
+
+    /// The command lines that the stand-in has received since the last call of this method.
+    fn take_calls(&self) -> Vec<String> {
+        let calls = fs::read_to_string(self.path("cluster/calls")).unwrap_or_default();
+        fs::write(self.path("cluster/calls"), "").unwrap();
+        calls.lines().map(str::to_owned).collect()
+    }
+}
+
+fn object(api_version: &str, kind: &str, name: &str, mut body: Value) -> Value {
+    (body["apiVersion"], body["kind"]) = (api_version.into(), kind.into());
+    body["metadata"]["name"] = name.into();
+    if kind != "Node" {
+        body["metadata"]["namespace"] = "shop".into();
+    }
+    body
+}
+
+fn node(name: &str) -> Value {
+    let status = json!({
+        "allocatable": { "cpu": "4", "memory": "8Gi", "pods": "110" },
+        "conditions": [{ "type": "Ready", "status": "True" }],
+        "nodeInfo": { "kubeletVersion": "v1.32.4" },
+    });
+    object("v1", "Node", name, json!({ "status": status }))
+}
+
+fn deployment(name: &str) -> Value {
+    let container = json!({
+        "name": name,
+        "image": "nginx",
+        "env": [{ "name": "PASSWORD", "value": format!("{MARKER}-env") }],
+        "envFrom": [{ "configMapRef": { "name": "settings" } }],
+        "readinessProbe": { "httpGet": { "path": "/", "port": 80 } },
+    });
+    let annotations = json!({ "kubectl.kubernetes.io/last-applied-configuration": container.to_string() });
+    let template = json!({ "metadata": { "labels": { "app": name } }, "spec": { "containers": [container] } });
+    let spec = json!({ "replicas": 2, "selector": { "matchLabels": { "app": name } }, "template": template });
+    object("apps/v1", "Deployment", name, json!({ "metadata": { "annotations": annotations }, "spec": spec }))
+}
+
+fn service(name: &str) -> Value {
+    object("v1", "Service", name, json!({ "spec": { "selector": { "app": name }, "ports": [{ "port": 80 }] } }))
+}
+
+fn config_map() -> Value {
+    let data = json!({ "STOCK_URL": format!("http://user:{MARKER}@stock:80/{MARKER}"), "TOKEN": MARKER });
+    object("v1", "ConfigMap", "settings", json!({ "data": data }))
+}
+
+/// The places of the import's warnings with this code.
+fn warned(imported: &Value, code: &str) -> Vec<String> {
+    let messages = imported["messages"].as_array().unwrap().iter().filter(|message| message["code"] == code);
+    messages.map(|message| message["place"].as_str().unwrap().to_owned()).collect()
+}
+
+fn files_under(dir: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| if path.is_dir() { files_under(&path) } else { vec![path] }).collect()
+}
+
+#[test]
+fn a_cluster_is_read_in_five_calls_that_never_ask_for_secrets() {
+    let sandbox = Sandbox::new();
+    sandbox.define("sealedsecrets.bitnami.com", "SealedSecret");
+    sandbox.define("httproutes.gateway.networking.k8s.io", "HTTPRoute");
+    let route = json!({ "spec": { "rules": [{ "backendRefs": [{ "name": "web", "port": 80 }] }] } });
+    sandbox.serve(
+        "httproutes.gateway.networking.k8s.io",
+        &[object("gateway.networking.k8s.io/v1", "HTTPRoute", "r", route)],
+    );
+    let imported = sandbox.run("import --context prod;id -o json").json();
+    let kinds: Vec<&Value> = imported["kinds"].as_array().unwrap().iter().map(|kind| &kind["kind"]).collect();
+    assert_eq!(kinds, ["Deployment", "Service", "HTTPRoute", "Node", "ConfigMap"]);
+    let scenario = imported["scenario"].as_str().unwrap();
+    assert!(scenario.contains("version.from = \"1.33.7\"  # read <cluster>/version"), "{scenario}");
+    assert!(scenario.contains("replicas = 2  # read <cluster>/Deployment/shop/web:"), "{scenario}");
+    assert!(scenario.contains("from = \"app:web\""), "the ConfigMap shows that web calls stock\n{scenario}");
+
+    let calls = sandbox.take_calls();
+    let subcommands: Vec<&str> = calls.iter().map(|call| call.split(' ').nth(1).unwrap()).collect();
+    assert_eq!(subcommands, ["version", "api-resources", "get", "get", "get"]);
+    for call in &calls {
+        assert!(call.ends_with(" --context=prod;id --request-timeout=30s") && !call.contains("secret"), "{call}");
+    }
+}
+
+#[test]
+fn an_upgrade_to_the_version_of_the_control_plane_starts_from_that_of_the_nodes() {
+    let imported = Sandbox::new().run("import --context prod --to 1.33");
+    assert!(imported.stdout.contains("version.from = \"1.32.4\""), "{}{}", imported.stdout, imported.stderr);
+}
+
+#[test]
+fn files_are_added_to_the_cluster_and_the_rerun_command_names_both() {
+    let sandbox = Sandbox::new();
+    sandbox.append("work/cart.json", &deployment("cart").to_string());
+    let run = sandbox.run("run cart.json --context prod --no-out");
+    assert!(run.stderr.contains("as 3 workloads"), "{}", run.stderr);
+    assert!(run.stderr.contains("`rollproof import cart.json --context prod`"), "{}", run.stderr);
+    assert!(run.stdout.contains("rollproof run cart.json --context prod --seed 1"), "{}", run.stdout);
+}
+
+#[test]
+fn every_command_that_takes_manifests_reads_the_context_from_the_environment() {
+    let sandbox = Sandbox::new();
+    let variable = [("ROLLPROOF_CONTEXT", "prod")];
+    for line in ["check", "import", "compare --strategies kops,kubeadm --seeds 1 --shard 1/1", "rare"] {
+        let finished = sandbox.run_with(line, &variable);
+        assert!(finished.stderr.contains("as 2 workloads"), "{line}: {}", finished.stderr);
+        assert_eq!(sandbox.take_calls().len(), 4, "{line}");
+    }
+    sandbox.run_with("check", &[("ROLLPROOF_CONTEXT", "")]).assert_refused("<SCENARIO>");
+    sandbox.run("check no-prestop --context prod").assert_refused("but the input is a scenario");
+    assert_eq!(sandbox.run_with("check no-prestop", &variable).code, Some(0), "the argument takes precedence");
+    assert_eq!(sandbox.take_calls(), [""; 0]);
+}
+
+#[test]
+fn print_command_adds_the_custom_resources_of_a_context() {
+    let sandbox = Sandbox::new();
+    sandbox.define("nodepools.karpenter.sh", "NodePool");
+    let command = sandbox.run("import --print-command --context prod").stdout;
+    assert!(command.starts_with("kubectl --context prod get configmaps,"), "{command}");
+    assert!(command.contains(",nodepools.karpenter.sh,") && command.ends_with(" -A -o yaml\n"), "{command}");
+}
+
+#[test]
+fn a_cluster_that_cannot_be_read_completely_exits_2_with_the_cause() {
+    let refused = "The connection to the server 127.0.0.1:1 was refused";
+    let quoting = format!("Error from server (InternalError): cannot decode {MARKER}");
+    for (file, error, cause) in [
+        ("version.err", "error: context \"prod\" does not exist", "kubectl config get-contexts"),
+        ("version.err", refused, refused),
+        ("api-resources.err", "error: You must be logged in to the server", "must be logged in"),
+        ("errors/pods", refused, refused),
+        ("errors/poddisruptionbudgets.policy", &quoting, "Error from server (InternalError)"),
+        ("errors/configmaps", &format!("unexpected EOF after {MARKER}"), "broke off"),
+        ("errors/services", "", "broke off"),
+        ("objects/pods", "{\"kind\": ", "incomplete"),
+    ] {
+        let sandbox = Sandbox::new();
+        sandbox.append(&format!("cluster/{file}"), error);
+        sandbox.run("run --context prod").assert_refused(cause);
+    }
+    let sandbox = Sandbox::new();
+    fs::remove_file(sandbox.path("bin/kubectl")).unwrap();
+    sandbox.run("run --context prod").assert_refused("kubectl was not found on PATH");
+}
+
+#[test]
+fn a_denied_kind_is_reported_if_it_could_change_the_verdict() {
+    let sandbox = Sandbox::new();
+    let mut definitions = json!({});
+    for (kind, field) in [("Database", "instances"), ("Record", "ttl"), ("Site", "domain")] {
+        let resource = format!("{}s.example.com", kind.to_lowercase());
+        sandbox.define(&resource, kind);
+        sandbox.deny(&resource);
+        definitions[kind] = json!({
+            "x-kubernetes-group-version-kind": [{ "group": "example.com", "kind": kind }],
+            "properties": { "spec": { "properties": { field: {} } } },
+        });
+    }
+    sandbox.append("cluster/openapi.json", &json!({ "definitions": definitions }).to_string());
+    let metadata = json!({ "ownerReferences": [{ "apiVersion": "example.com/v1", "kind": "Site", "name": "s" }] });
+    let spec = json!({ "maxUnavailable": 1, "selector": { "matchLabels": { "app": "web" } } });
+    let budget = object("policy/v1", "PodDisruptionBudget", "web", json!({ "metadata": metadata, "spec": spec }));
+    sandbox.serve("poddisruptionbudgets.policy", &[budget]);
+    sandbox.deny("nodes");
+
+    let finished = sandbox.run("import --context prod -o json");
+    assert_eq!(warned(&finished.json(), "E0320"), ["Node", "Database.example.com", "Site.example.com"]);
+    assert_eq!(warned(&finished.json(), "E0321"), ["Record.example.com"]);
+    let rules = "rules:\n- apiGroups: [\"\"]\n  resources: [\"nodes\"]\n  verbs: [\"list\"]\n\
+                 - apiGroups: [\"example.com\"]\n  resources: [\"databases\",\"sites\"]\n  verbs: [\"list\"]\n---\n";
+    assert_eq!(finished.stderr.matches(rules).count(), 1, "{}", finished.stderr);
+    assert!(finished.stderr.contains("kind: User\n  name: \"jo\"\n"), "{}", finished.stderr);
+
+    fs::remove_file(sandbox.path("cluster/openapi.json")).unwrap();
+    let without_schemas = sandbox.run("import --context prod -o json").json();
+    assert!(warned(&without_schemas, "E0320").contains(&"Record.example.com".to_owned()));
+}
+
+#[test]
+fn a_broken_extension_is_reported_and_the_rest_of_the_cluster_is_read() {
+    let sandbox = Sandbox::new();
+    for (resource, kind) in [("databases.example.com", "Database"), ("records.example.com", "Record")] {
+        sandbox.define(resource, kind);
+    }
+    sandbox.append("cluster/errors/databases.example.com", "Error from server: conversion webhook failed\n");
+    sandbox.serve("records.example.com", &[object("example.com/v1", "Record", "www", json!({}))]);
+    sandbox.append(
+        "cluster/api-resources.err",
+        "E0101 10:00:00.000000 1 memcache.go:287] couldn't get resource list\n\
+         error: unable to retrieve the complete list of server APIs: apps.example.org/v1: stale GroupVersion \
+         discovery: apps.example.org/v1, metrics.k8s.io/v1beta1: the server is currently unable to handle the request\n",
+    );
+    let finished = sandbox.run("import --context prod -o json");
+    assert_eq!(warned(&finished.json(), "E0320"), ["Database.example.com", "apps.example.org"]);
+    assert!(finished.stderr.contains("1  Record") && !finished.stderr.contains("ClusterRole"), "{}", finished.stderr);
+}
+
+#[test]
+fn render_runs_kustomize_or_kubectl_or_helm_without_enabling_anything() {
+    let sandbox = Sandbox::new();
+    sandbox.append("work/overlay/kustomization.yaml", "resources: [../base]\n");
+    sandbox.append("work/-chart/Chart.yaml", "name: shop\n");
+    for (subcommand, name) in [("build", "a"), ("kustomize", "b"), ("template", "c")] {
+        sandbox.append(&format!("cluster/{subcommand}.out"), &deployment(name).to_string());
+    }
+    let run = sandbox.run("run overlay --render --no-out");
+    assert!(run.stdout.contains("rollproof run overlay --render --seed 1"), "{}{}", run.stdout, run.stderr);
+    assert_eq!(sandbox.take_calls(), ["kubectl kustomize ./overlay"]);
+    sandbox.run("import --render -- -chart").assert_refused("helm was not found on PATH");
+
+    sandbox.install("kustomize");
+    sandbox.install("helm");
+    let scenario = sandbox.run_with("import -- overlay/kustomization.yaml -chart", &[("ROLLPROOF_RENDER", "1")]).stdout;
+    assert_eq!(sandbox.take_calls(), ["kustomize build ./overlay", "helm template --skip-tests ./-chart"]);
+    assert!(scenario.contains("[app.a]") && scenario.contains("read -chart (rendered):1"), "{scenario}");
+
+    sandbox.append("cluster/build.err", &format!("Error: patch `value: {MARKER}`: must specify --enable-helm"));
+    sandbox.run("run overlay --render").assert_refused("`kustomize build overlay` failed: the kustomization inflates");
+}
+
+#[test]
+fn config_map_and_environment_values_reach_no_output() {
+    let sandbox = Sandbox::new();
+    let listed = sandbox.run("list formats -o json").json();
+    let formats = listed["formats"].as_array().unwrap().iter().map(|format| format["name"].as_str().unwrap());
+    let formats = formats.collect::<Vec<_>>().join(",");
+    for line in [
+        "import",
+        "import -o json",
+        "check --resolved",
+        &format!("run -v --write {formats}"),
+        "advise --seeds 1 --apply fixed.toml --patch fixes",
+        "prove --faults 0 --seeds 2 --bound 0.5 --write junit,sarif,markdown",
+    ] {
+        let Finished { code, stdout, stderr } = sandbox.run(&format!("{line} --context prod --strategy kubeadm"));
+        assert!(matches!(code, Some(0 | 1 | 3)), "{line}: {stderr}");
+        assert!(!stdout.contains(MARKER) && !stderr.contains(MARKER), "{line}: {stdout}{stderr}");
+    }
+    let files = files_under(&sandbox.path("work"));
+    assert!(files.len() > 20, "{files:?}");
+    for file in files {
+        assert!(!String::from_utf8_lossy(&fs::read(&file).unwrap()).contains(MARKER), "{}", file.display());
+    }
+}
+
+#[test]
+fn errors_about_a_damaged_value_do_not_quote_it() {
+    let sandbox = Sandbox::new();
+    let head = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata:\n  TOKEN: ";
+    for value in ["*M", "!M!x y", "\"M\\q\"", "\"M", "{{ M }}", "M: M: M", "[M", "@M", "M\n\tKEY: M", "{M: 1, M: 2"] {
+        fs::write(sandbox.path("work/settings.yaml"), format!("{head}{}\n", value.replace('M', MARKER))).unwrap();
+        sandbox.run("run settings.yaml").assert_refused("settings.yaml:");
+    }
+}
