@@ -106,7 +106,7 @@ impl Failure {
         if let Failure::Output { result, .. } = self {
             result.iter().for_each(|(key, value)| failure[key] = value.clone());
         }
-        format!("{failure:#}\n")
+        rollproof::report::json::render(&failure)
     }
 
     /// How the command ends by it.

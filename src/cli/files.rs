@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use rollproof::config::{no_text, utf16};
 
@@ -82,13 +82,28 @@ impl RunFolder {
         self.write_with(name, |file| file.write_all(bytes))
     }
 
+    /// Like [`RunFolder::write`], but fails instead of replacing an existing file, even one that appears meanwhile.
+    pub(crate) fn create(&self, name: &str, bytes: &[u8]) -> Result<(), Failure> {
+        self.publish(name, |file| file.write_all(bytes), rename_exclusively)
+    }
+
     fn write_with(&self, name: &str, fill: impl FnOnce(&mut File) -> io::Result<()>) -> Result<(), Failure> {
+        self.publish(name, fill, |temp, target| fs::rename(temp, target))
+    }
+
+    /// Fills a temporary file and moves it into place with `rename`.
+    fn publish(
+        &self,
+        name: &str,
+        fill: impl FnOnce(&mut File) -> io::Result<()>,
+        rename: fn(&Path, &Path) -> io::Result<()>,
+    ) -> Result<(), Failure> {
         let (temp, mut file) = self.temporary(name)?;
         let target = self.path.join(name);
         let written = fill(&mut file)
             .and_then(|()| file.flush())
             .and_then(|()| file.sync_all())
-            .and_then(|()| fs::rename(&temp, &target))
+            .and_then(|()| rename(&temp, &target))
             .and_then(|()| sync_folder(&self.path));
         written.map_err(|error| {
             // Nothing more can be done if this fails too; the name says what it is.
@@ -113,6 +128,29 @@ impl RunFolder {
             Err(error) => Err(Failure::output(temp, &error)),
         }
     }
+}
+
+/// Renames a file, but fails if `target` exists.
+fn rename_exclusively(source: &Path, target: &Path) -> io::Result<()> {
+    match fs::hard_link(source, target) {
+        Ok(()) => fs::remove_file(source),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(error),
+        // Some file systems have no hard links. There, an empty file reserves the name.
+        Err(_) => File::create_new(target).map(drop).and_then(|()| fs::rename(source, target)),
+    }
+}
+
+/// Whether `path` exists, or will exist once its missing parent directories are created, as `new/../old.toml` does.
+pub(crate) fn is_taken(path: &Path) -> bool {
+    let mut resolved = PathBuf::from(".");
+    for component in path.components() {
+        if component == Component::ParentDir && resolved.symlink_metadata().is_err() {
+            resolved.pop();
+        } else {
+            resolved.push(component);
+        }
+    }
+    resolved.symlink_metadata().is_ok()
 }
 
 /// The text of a file that another program, an editor or a shell may have saved: without the mark that some put before it.
@@ -194,6 +232,16 @@ mod tests {
         assert_eq!(names(run.path()), ["result.json"], "no temporary file is left");
         run.write("result.json", b"second").expect("it can be written");
         assert_eq!(fs::read(run.path().join("result.json")).expect("it is there"), b"second");
+    }
+
+    #[test]
+    fn create_never_replaces_a_file() {
+        let out = tempfile::tempdir().expect("a temporary directory");
+        let folder = RunFolder::existing(out.path());
+        folder.create("mine.toml", b"first").expect("the name is free");
+        assert!(folder.create("mine.toml", b"second").is_err());
+        assert_eq!(fs::read(out.path().join("mine.toml")).expect("the file exists"), b"first");
+        assert_eq!(names(out.path()), ["mine.toml"], "no temporary file is left");
     }
 
     #[test]

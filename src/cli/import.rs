@@ -1,6 +1,7 @@
 //! `rollproof import`: the files of a cluster to a scenario on stdout, and what came of them to stderr.
 
 use rollproof::import::{self, Files, GATHER, Imported, Options, Wanted};
+use rollproof::report::json;
 use rollproof::scenario;
 
 use super::args::{Args, Form, Import};
@@ -19,7 +20,7 @@ pub(crate) fn import(args: &Args, asked: &Import, terminal: &mut Terminal) -> Re
     terminal.note(&imported.summary());
     match args.output {
         Form::Text => terminal.print(&imported.scenario)?,
-        Form::Json => terminal.print(&format!("{:#}\n", imported.json()))?,
+        Form::Json => terminal.print(&json::render(&imported.json()))?,
     }
     // After the text, which its places speak of, and which somebody may want to mend.
     match scenario::parse("<imported>", &imported.scenario, &[], None) {
@@ -45,6 +46,6 @@ fn read(asked: &Import, terminal: &Terminal) -> Result<Imported, Failure> {
     };
     let options = Options { to: asked.to.clone(), strategy: asked.strategy.clone(), wanted };
     let unusable = |unusable: import::Unusable| Failure::Input(unusable.to_string());
-    let files = Files::read(&paths, &mut &*bytes).map_err(unusable)?;
+    let files = Files::read_excluding(&paths, &mut &*bytes, &asked.exclude).map_err(unusable)?;
     import::import(&files, &options).map_err(unusable)
 }

@@ -22,7 +22,7 @@ const HEAD: &str = "# Results of rollproof\n";
 /// # Errors
 /// When it cannot be written.
 pub(crate) fn keep(out: &Path) -> Result<(), Failure> {
-    if fs::read_to_string(out.join(INDEX)).is_ok_and(|text| !text.starts_with(HEAD)) {
+    if fs::read(out.join(INDEX)).is_ok_and(|bytes| !bytes.starts_with(HEAD.as_bytes())) {
         return Ok(());
     }
     let mut text = format!("{HEAD}\n| result | summary |\n|---|---|\n");

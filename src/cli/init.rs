@@ -10,7 +10,7 @@ use rollproof::scenario::shipped;
 use super::args::Init;
 use super::catalogue::unknown;
 use super::exit::{Exit, Failure};
-use super::files::RunFolder;
+use super::files::{RunFolder, is_taken};
 use super::terminal::Terminal;
 
 /// The keys that people change most; `tests/command/cli.rs` holds it to what its comments say.
@@ -36,9 +36,9 @@ pub(crate) fn init(asked: &Init, terminal: &mut Terminal) -> Result<Exit, Failur
     Ok(Exit::Holds)
 }
 
-/// Refuses what is there already.
+/// Fails if the path is taken.
 pub(crate) fn is_free(file: &Path) -> Result<(), Failure> {
-    if file.symlink_metadata().is_err() {
+    if !is_taken(file) {
         return Ok(());
     }
     let (what, help) = match file.is_dir() {
@@ -48,7 +48,7 @@ pub(crate) fn is_free(file: &Path) -> Result<(), Failure> {
     Err(Failure::Input(format!("error: `{}` {what}\n  help: {help}", escaped(&file.to_string_lossy()))))
 }
 
-/// Writes a file that is not there yet.
+/// Creates a file and its parent directories. Never replaces an existing file.
 pub(crate) fn write(file: &Path, text: &str) -> Result<(), Failure> {
     is_free(file)?;
     let shown = file.to_string_lossy();
@@ -57,8 +57,8 @@ pub(crate) fn write(file: &Path, text: &str) -> Result<(), Failure> {
     };
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     fs::create_dir_all(folder).map_err(|error| Failure::output(folder, &error))?;
-    RunFolder::existing(folder).write(name, text.as_bytes()).map_err(|failure| match failure {
-        // Whoever asked for the file has never heard of the one beside it.
+    RunFolder::existing(folder).create(name, text.as_bytes()).map_err(|failure| match failure {
+        // Name the requested file, not the temporary one.
         Failure::Output { reason, .. } => Failure::output(file, &reason),
         other => other,
     })

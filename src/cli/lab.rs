@@ -12,7 +12,7 @@ use rollproof::scenario::{self, Scenario};
 use super::args::{Args, Form, LabAction, Labs};
 use super::class;
 use super::exit::{Exit, Failure};
-use super::files::RunFolder;
+use super::files::{RunFolder, is_taken};
 use super::prove::failure;
 use super::terminal::Terminal;
 
@@ -58,16 +58,16 @@ fn find(number: usize) -> Result<(usize, &'static Lab), Failure> {
 fn start(number: usize, dir: &Path, form: Form, terminal: &mut Terminal) -> Result<(), Failure> {
     let (number, lab) = find(number)?;
     // A student's work is never written over.
-    if let Some(there) = [PLAN, ANSWERS].into_iter().find(|file| dir.join(file).symlink_metadata().is_ok()) {
+    if let Some(there) = [PLAN, ANSWERS].into_iter().find(|file| is_taken(&dir.join(file))) {
         let shown = dir.join(there);
         let help = "help: choose another directory, or delete that file to restart the lab";
         return Err(Failure::Input(format!("error: `{}` already exists\n  {help}", escaped(&shown.to_string_lossy()))));
     }
     fs::create_dir_all(dir).map_err(|error| Failure::output(dir, &error))?;
     let folder = RunFolder::existing(dir);
-    folder.write(PLAN, lab.start.as_bytes())?;
+    folder.create(PLAN, lab.start.as_bytes())?;
     if let Some(answers) = lab.answers() {
-        folder.write(ANSWERS, answers.as_bytes())?;
+        folder.create(ANSWERS, answers.as_bytes())?;
     }
     let edit = if lab.questions.is_empty() { PLAN } else { ANSWERS };
     let (look, shown) = (terminal.look(), dir.to_string_lossy());

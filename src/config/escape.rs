@@ -18,6 +18,15 @@ pub fn escaped(text: &str) -> Cow<'_, str> {
     Cow::Owned(safe)
 }
 
+/// The text as one word of a POSIX shell command: [`escaped`], and in single quotes unless it is plain.
+pub(crate) fn shell_word(text: &str) -> String {
+    let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '/' | ',' | ':' | '=' | '+' | '@');
+    match !text.is_empty() && text.chars().all(plain) {
+        true => text.to_owned(),
+        false => format!("'{}'", escaped(text).replace('\'', "'\\''")),
+    }
+}
+
 /// Appends `c`, escaped where [`escaped`] would.
 pub(super) fn push_escaped(safe: &mut String, c: char) {
     if is_unsafe(c) { safe.extend(c.escape_default()) } else { safe.push(c) }

@@ -9,23 +9,11 @@ pub enum Resource {
     Memory,
 }
 
-/// Suffixes and what they stand for, in thousandths. Source: kubernetes apimachinery `pkg/api/resource/suffix.go`.
-const SUFFIXES: [(&str, u128); 14] = [
-    ("Ki", 1_000 << 10),
-    ("Mi", 1_000 << 20),
-    ("Gi", 1_000 << 30),
-    ("Ti", 1_000 << 40),
-    ("Pi", 1_000 << 50),
-    ("Ei", 1_000 << 60),
-    ("n", 0),
-    ("u", 0),
-    ("m", 1),
-    ("k", 1_000_000),
-    ("M", 1_000_000_000),
-    ("G", 1_000_000_000_000),
-    ("T", 1_000_000_000_000_000),
-    ("P", 1_000_000_000_000_000_000),
-];
+/// Binary suffixes and their powers of two. Source: kubernetes apimachinery `pkg/api/resource/suffix.go`.
+const BINARY_SUFFIXES: [(&str, u32); 6] = [("Ki", 10), ("Mi", 20), ("Gi", 30), ("Ti", 40), ("Pi", 50), ("Ei", 60)];
+/// Decimal suffixes and their powers of ten, from the same source.
+const DECIMAL_SUFFIXES: [(&str, i32); 9] =
+    [("n", -9), ("u", -6), ("m", -3), ("k", 3), ("M", 6), ("G", 9), ("T", 12), ("P", 15), ("E", 18)];
 
 impl Resource {
     /// The quantity in whole units of this resource, rounded up; `None` for what is no quantity.
@@ -65,26 +53,26 @@ impl Resource {
 /// A quantity in thousandths, rounded up.
 fn thousandths(text: &str) -> Option<u128> {
     let text = text.trim();
-    let (digits, scale) = match SUFFIXES.iter().find(|(suffix, _)| text.ends_with(suffix)) {
-        // Less than a thousandth is one: quantities round up.
-        Some((suffix, 0)) => return text.strip_suffix(suffix)?.parse::<u64>().ok().map(|count| u128::from(count > 0)),
-        Some((suffix, scale)) => (text.strip_suffix(suffix)?, *scale),
-        None => (text, 1_000),
+    let text = text.strip_prefix('+').unwrap_or(text);
+    let binary = BINARY_SUFFIXES.iter().find_map(|(suffix, power)| Some((text.strip_suffix(suffix)?, *power, 0)));
+    let decimal = || DECIMAL_SUFFIXES.iter().find_map(|(suffix, power)| Some((text.strip_suffix(suffix)?, 0, *power)));
+    let (number, power_of_two, power_of_ten) = binary.or_else(decimal).unwrap_or((text, 0, 0));
+    let (mantissa, exponent) = match number.split_once(['e', 'E']) {
+        Some((mantissa, exponent)) => (mantissa, i32::from(exponent.parse::<i8>().ok()?)),
+        None => (number, 0),
     };
-    let (mantissa, exponent) = match digits.split_once(['e', 'E']) {
-        Some((mantissa, exponent)) => (mantissa, exponent.parse::<u32>().ok().filter(|power| *power <= 18)?),
-        None => (digits, 0),
-    };
-    let (whole, part) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    let number =
-        |text: &str| if text.is_empty() { Some(0) } else { text.parse::<u128>().ok().filter(|_| text.len() <= 18) };
-    if whole.is_empty() && part.is_empty() {
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let digits = [whole, fraction].concat();
+    if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
-    // The largest suffix with the largest exponent leaves room for 18 digits only together with neither.
-    let unit = scale.checked_mul(10_u128.pow(exponent))?;
-    let part = number(part)?.checked_mul(unit)?.div_ceil(10_u128.pow(part.len() as u32));
-    number(whole)?.checked_mul(unit)?.checked_add(part)
+    let value = digits.parse::<u128>().ok()?.checked_mul(1 << power_of_two)?;
+    let shift = 3 + power_of_ten + exponent - i32::from(i8::try_from(fraction.len()).ok()?);
+    match 10_u128.checked_pow(shift.unsigned_abs()) {
+        Some(factor) if shift < 0 => Some(value.div_ceil(factor)),
+        None if shift < 0 => Some(value.min(1)),
+        factor => value.checked_mul(factor?),
+    }
 }
 
 #[cfg(test)]
@@ -100,6 +88,10 @@ mod tests {
             ("1e3", 1_000_000),
             ("0.0001", 1),
             ("100n", 1),
+            ("250000000n", 250),
+            ("1500.5u", 2),
+            ("5e-1", 500),
+            ("+.5", 500),
             ("2k", 2_000_000),
         ] {
             assert_eq!(Resource::Cpu.read(text), Some(cores), "{text}");

@@ -51,20 +51,6 @@ pub(super) fn doubts(objects: &[Object<'_>], names: &[String]) -> Vec<Message> {
     found
 }
 
-/// Kinds that are written in another case: the API server knows none of them.
-pub(super) fn misspelt(objects: &[Object<'_>], names: &[String]) -> Vec<Message> {
-    const KINDS: [&str; 9] =
-        ["Deployment", "StatefulSet", "DaemonSet", "Pod", "Service", "Ingress", "PodDisruptionBudget", "Node", "Job"];
-    let meant = |word: &str| KINDS.into_iter().find(|kind| *kind != word && kind.eq_ignore_ascii_case(word));
-    let message = |object: &Object<'_>| {
-        let meant = meant(object.word)?;
-        let text = format!("unknown kind `{}`; kinds are case-sensitive", object.word);
-        let message = Message::warning(code::DOUBTFUL, place(object.at.spot(), names), text);
-        Some(message.help(format!("did you mean `{meant}`?")))
-    };
-    objects.iter().filter_map(message).collect()
-}
-
 const fn is_of_the_api(kind: Kind) -> bool {
     matches!(kind, Kind::Deployment | Kind::StatefulSet | Kind::DaemonSet | Kind::Pod | Kind::Budget | Kind::Autoscaler)
 }

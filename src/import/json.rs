@@ -8,11 +8,11 @@ use std::io::{self, Read};
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::node::Node;
-use super::yaml::{Builder, Fault, MAX_DEPTH, Twice};
+use super::yaml::{Builder, DuplicateKey, Fault, MAX_DEPTH};
 
 /// The value of a text that is one value of strict JSON and whose first line has this number. `None` for all else: YAML
 /// takes more, and its parser says better what is wrong.
-pub(super) fn value(text: &str, first_line: u32, twice: &mut Vec<Twice>) -> Option<Result<Node, Fault>> {
+pub(super) fn value(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) -> Option<Result<Node, Fault>> {
     let at = Place { line: Cell::new(first_line), byte: Cell::new(0) };
     let mut reader = serde_json::Deserializer::from_reader(Counted { rest: text.as_bytes(), at: &at });
     let known = twice.len();

@@ -11,6 +11,8 @@ pub mod code {
     pub const NOT_RENDERED: &str = "E0301";
     /// No object of Kubernetes is in the files.
     pub const NO_OBJECT: &str = "E0302";
+    /// An object is truncated, has a wrong `apiVersion` or `kind`, or has an unreadable value.
+    pub const DAMAGED: &str = "E0305";
     /// A value that Kubernetes would refuse, or take otherwise than it looks.
     pub const DOUBTFUL: &str = "E0303";
     /// What was asked for does not go with the files.
@@ -65,7 +67,15 @@ impl fmt::Display for Message {
     }
 }
 
-/// The same said of many places becomes one message that names the first of them.
+/// Like [`grouped`], but keeps one message for each unrendered input, because each is a separate gap in the verdict.
+pub(super) fn grouped_except_unrendered(messages: Vec<Message>) -> Vec<Message> {
+    let (mut unrendered, others): (Vec<_>, Vec<_>) =
+        messages.into_iter().partition(|message| message.code == code::NOT_RENDERED);
+    unrendered.extend(grouped(others));
+    unrendered
+}
+
+/// Merges messages that differ only in their place into one that names the first few places.
 pub(super) fn grouped(messages: Vec<Message>) -> Vec<Message> {
     const NAMED: usize = 3;
     let mut places: BTreeMap<(bool, &str, &str, Option<&str>), Vec<&str>> = BTreeMap::new();

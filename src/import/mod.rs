@@ -25,10 +25,13 @@
 
 mod apps;
 mod compose;
+mod damage;
 mod doubts;
+mod duplicates;
 mod inner_form;
 mod json;
 mod kinds;
+mod kustomize;
 mod machine_size;
 mod machines;
 mod message;
@@ -37,6 +40,7 @@ mod node;
 mod objects;
 mod one_cluster;
 mod page;
+mod parse;
 mod pattern;
 mod pieces;
 mod plan;
@@ -48,6 +52,7 @@ mod sheet;
 mod sniff;
 mod summary;
 mod unrendered;
+mod values;
 mod versions;
 mod walk;
 mod workload;
@@ -56,6 +61,8 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
+#[cfg(feature = "cli")]
+pub(crate) use kustomize::PATCH_HEADER;
 pub use message::{Message, Unusable, code};
 pub use objects::Wanted;
 pub use pattern::Pattern;
@@ -89,14 +96,19 @@ pub struct Options {
 /// they came in.
 ///
 /// # Errors
-/// Where there is no object, or what is asked for cannot be.
+/// If the input has no objects, has damaged or conflicting ones, or does not match the options.
 pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
     let plan = plan::plan(options.to.as_deref(), options.strategy.as_deref());
     let plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
     let mut objects = objects::objects(files, &options.wanted);
     let mut messages = files.messages.clone();
-    messages.extend(one_cluster::one_cluster(&mut objects));
-    messages.extend(doubts::misspelt(&objects, &files.names));
+    messages.extend(damage::remove_incomplete(&mut objects, files));
+    messages.extend(duplicates::merge(&mut objects, files));
+    messages.extend(values::check(&mut objects, files));
+    messages.extend(one_cluster::one_cluster(&mut objects, files));
+    if messages.iter().any(|message| message.is_error) {
+        return Err(Unusable { messages });
+    }
     if !objects.iter().any(|object| object.kind.is_told() || apps::operated::is_pods(object)) {
         messages.push(none_found(&messages, !objects.is_empty()));
         return Err(Unusable { messages });
@@ -105,7 +117,7 @@ pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
     let place = |at: At<'_>| page::place(at.spot(), &files.names);
     let composed = compose::compose(&objects, &plan, &place);
     messages.extend(composed.messages.iter().cloned());
-    Ok(summary::imported(files, &objects, composed, message::grouped(messages)))
+    Ok(summary::imported(files, &objects, composed, message::grouped_except_unrendered(messages)))
 }
 
 fn none_found(said: &[Message], others: bool) -> Message {

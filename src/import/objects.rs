@@ -1,5 +1,4 @@
-//! Documents to objects: lists taken apart, with or without a kind on their items, and those left out that nobody asked
-//! for.
+//! Extracts objects from documents and lists, and applies the namespace, label and exclusion filters.
 
 use super::kinds::Kind;
 use super::node::{At, Value};
@@ -22,6 +21,34 @@ pub(super) struct Object<'a> {
 }
 
 impl<'a> Object<'a> {
+    /// The API group; empty for the core group.
+    pub(super) fn group(&self) -> &'a str {
+        self.api.rsplit_once('/').map_or("", |(group, _)| group)
+    }
+
+    /// The kind and name for messages, such as `Deployment shop/web`.
+    pub(super) fn title(&self) -> String {
+        match self.at.text_at("metadata.namespace") {
+            Some(namespace) => format!("{} {namespace}/{}", self.word, self.name),
+            None => format!("{} {}", self.word, self.name).trim_end().to_owned(),
+        }
+    }
+
+    /// The key that two definitions of the same object share.
+    pub(super) fn identity(&self) -> Identity<'a> {
+        let kops_cluster = || self.at.get("metadata.labels")?.key("kops.k8s.io/cluster")?.text();
+        let scope = if self.kind == Kind::KopsGroup {
+            // Instance groups of different kOps clusters reuse names.
+            kops_cluster().unwrap_or_default()
+        } else if matches!(self.kind, Kind::Other | Kind::Idle) {
+            // Unrelated API groups reuse kind names such as `Cluster`.
+            self.group()
+        } else {
+            ""
+        };
+        Identity { namespace: self.namespace, kind: self.kind, word: self.word, name: self.name, scope }
+    }
+
     /// Its labels.
     pub(super) fn labels(&self) -> Labels<'a> {
         labels(self.at, "metadata.labels")
@@ -37,6 +64,16 @@ impl<'a> Object<'a> {
         let owner = self.at.list("metadata.ownerReferences").next()?;
         Some((owner.text_at("kind")?, owner.text_at("name")?))
     }
+}
+
+/// Identifies an object. The field order defines the order of objects in a scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Identity<'a> {
+    namespace: &'a str,
+    kind: Kind,
+    word: &'a str,
+    name: &'a str,
+    scope: &'a str,
 }
 
 /// Labels in the order of the file.
@@ -59,36 +96,13 @@ pub struct Wanted {
     pub exclude: Vec<Pattern>,
 }
 
-/// All objects that are wanted, by namespace, kind and name, so that the same objects give the same scenario in
-/// whatever order and files they came. Of one that is there twice the later stays, as with `kubectl apply`.
+/// All wanted objects, sorted by [`Identity`] so that the order of the files does not affect the scenario. Several
+/// definitions of one object stay in file order.
 pub(super) fn objects<'a>(files: &'a Files, wanted: &Wanted) -> Vec<Object<'a>> {
-    let mut all = Vec::new();
-    for Document { file, node } in &files.documents {
-        flatten(At { file: *file, node }, None, &mut all);
-    }
+    let mut all = Flattened::of(&files.documents).objects;
     all.retain(|object| wanted.has(object, &files.names[object.at.file as usize]));
-    // A stable sort: equal ones stay in the order of the files.
-    all.sort_by(|a, b| key(a).cmp(&key(b)));
-    let mut kept: Vec<Object<'a>> = Vec::with_capacity(all.len());
-    for object in all {
-        match kept.last_mut() {
-            // A patch lies beside what it patches, and replaces nothing.
-            Some(last)
-                if !object.name.is_empty() && key(last) == key(&object) && !is_patch(last) && !is_patch(&object) =>
-            {
-                *last = object;
-            }
-            Some(_) | None => kept.push(object),
-        }
-    }
-    kept
-}
-
-fn key<'a>(object: &Object<'a>) -> (&'a str, Kind, &'a str, &'a str, &'a str) {
-    // Groups of machines of several clusters of kops have equal names.
-    let cluster =
-        object.at.get("metadata.labels").and_then(|labels| labels.key("kops.k8s.io/cluster")).and_then(At::text);
-    (object.namespace, object.kind, object.word, object.name, cluster.unwrap_or_default())
+    all.sort_by_key(Object::identity);
+    all
 }
 
 /// Whether a workload's template says nothing of its containers.
@@ -101,7 +115,9 @@ impl Wanted {
     fn has(&self, object: &Object<'_>, file: &str) -> bool {
         let named = format!("{}/{}", object.namespace, object.name);
         let excluded = |pattern: &Pattern| [file, object.namespace, &named].iter().any(|text| pattern.fits(text));
-        let namespace = object.at.text_at("metadata.namespace").is_none() && !is_namespaced(object.kind)
+        // An object without `spec` may be truncated before its namespace, and must reach the checks for damage.
+        let has_default_namespace = is_namespaced(object.kind) && object.at.key("spec").is_some();
+        let namespace = object.at.text_at("metadata.namespace").is_none() && !has_default_namespace
             || self.namespaces.is_empty()
             || self.namespaces.iter().any(|name| name == object.namespace);
         let selects = |selector: &Selector| !makes_pods(object.kind) || selector.fits(&object.labels());
@@ -109,7 +125,8 @@ impl Wanted {
     }
 }
 
-const fn makes_pods(kind: Kind) -> bool {
+/// Whether objects of this kind are pods or have a pod template.
+pub(super) const fn makes_pods(kind: Kind) -> bool {
     matches!(kind, Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet | Kind::Job | Kind::Pod)
 }
 
@@ -118,34 +135,59 @@ const fn is_namespaced(kind: Kind) -> bool {
         || matches!(kind, Kind::Budget | Kind::Service | Kind::Ingress | Kind::Route | Kind::Autoscaler | Kind::Claim)
 }
 
-/// The kind of a list, for items that have none.
+/// The `apiVersion` and `kind` that a typed list such as `PodList` gives to its items.
 type Inherited<'a> = Option<(&'a str, &'a str)>;
 
-fn flatten<'a>(at: At<'a>, inherited: Inherited<'a>, all: &mut Vec<Object<'a>>) {
-    if let Value::List(_) = at.node.value {
-        return at.items().for_each(|item| flatten(item, inherited, all));
+/// Documents with all lists expanded.
+#[derive(Debug, Default)]
+pub(super) struct Flattened<'a> {
+    pub(super) objects: Vec<Object<'a>>,
+    /// Documents and list items that lack an `apiVersion` or a `kind`.
+    pub(super) fragments: Vec<At<'a>>,
+    has_list: bool,
+}
+
+impl<'a> Flattened<'a> {
+    pub(super) fn of(documents: &'a [Document]) -> Flattened<'a> {
+        let mut all = Flattened::default();
+        for Document { file, node } in documents {
+            all.add(At { file: *file, node }, None);
+        }
+        all
     }
-    let own = (at.text_at("apiVersion"), at.text_at("kind"));
-    let (api, word) = match (own, inherited) {
-        ((api, Some(kind)), _) => (api.unwrap_or_default(), kind),
-        ((api, None), Some((list_api, kind))) => (api.unwrap_or(list_api), kind),
-        ((_, None), None) => match linked(at) {
-            Some(found) => found,
-            None => {
-                // A list of old dumps names no kind either.
-                at.list("items").for_each(|item| flatten(item, None, all));
-                return;
+
+    /// Whether the documents contain an object or a list of objects, which may be empty.
+    pub(super) fn is_manifest(&self) -> bool {
+        self.has_list || !self.objects.is_empty()
+    }
+
+    fn add(&mut self, at: At<'a>, inherited: Inherited<'a>) {
+        if let Value::List(_) = at.node.value {
+            return at.items().filter(|item| item.text().is_none()).for_each(|item| self.add(item, inherited));
+        }
+        let (api, word) = (at.text_at("apiVersion"), at.text_at("kind"));
+        if let Some(item_kind) = word.and_then(|word| word.strip_suffix("List"))
+            && at.node.child("items").is_some()
+        {
+            self.has_list = true;
+            let inherited = api.filter(|_| !item_kind.is_empty()).map(|api| (api, item_kind));
+            return at.list("items").for_each(|item| self.add(item, inherited));
+        }
+        let header = api.or(inherited.map(|(api, _)| api)).zip(word.or(inherited.map(|(_, word)| word)));
+        let Some((api, word)) = header.or_else(|| linked(at)) else {
+            // Dumps of old kubectl versions have lists with neither field. kubectl prints `kind: List` last, so a
+            // list with only `apiVersion` is truncated.
+            match api.is_none() && word.is_none() && at.key("items").is_some() {
+                true => at.list("items").for_each(|item| self.add(item, None)),
+                false => self.fragments.push(at),
             }
-        },
-    };
-    if let Some(items) = at.node.child("items").filter(|_| word.ends_with("List")) {
-        let kind = word.strip_suffix("List").filter(|kind| !kind.is_empty()).map(|kind| (api, kind));
-        return At { file: at.file, node: items }.items().for_each(|item| flatten(item, kind, all));
+            return;
+        };
+        let group = api.rsplit_once('/').map_or("", |(group, _)| group);
+        let name = at.text_at("metadata.name").unwrap_or_default();
+        let namespace = at.text_at("metadata.namespace").unwrap_or("default");
+        self.objects.push(Object { kind: Kind::of(group, word), api, word, name, namespace, at });
     }
-    let group = api.rsplit_once('/').map_or("", |(group, _)| group);
-    let name = at.text_at("metadata.name").unwrap_or_default();
-    let namespace = at.text_at("metadata.namespace").unwrap_or("default");
-    all.push(Object { kind: Kind::of(group, word), api, word, name, namespace, at });
 }
 
 /// The version and kind that `selfLink` tells: `/apis/apps/v1/namespaces/default/deployments/web`.
@@ -188,15 +230,5 @@ mod tests {
         let old = "metadata: {selfLink: /api/v1/pods}\nItems: [{name: m, selfLink: /api/v1/nodes/m, Spec: {}}, \
                    {name: d, namespace: x, selfLink: /apis/apps/v1/namespaces/x/deployments/d, Spec: {}}]";
         assert_eq!(found(old), ["Node default/m", "Deployment x/d"]);
-    }
-
-    #[test]
-    fn of_an_object_that_is_there_twice_the_later_stays() {
-        let one = |replicas| {
-            format!("kind: Budget\napiVersion: x/v1\nmetadata: {{name: a}}\nspec: {{replicas: {replicas}}}\n---\n")
-        };
-        let files = Files::of_text("all.yaml", &(one(1) + &one(5))).expect("it is YAML");
-        let all = objects(&files, &Wanted::default());
-        assert_eq!((all.len(), all[0].at.count_at("spec.replicas")), (1, Some(5)));
     }
 }

@@ -1,15 +1,26 @@
-//! Files that define several clusters: a scenario has one.
+//! Input that defines several clusters, although a scenario describes only one.
 
 use super::kinds::Kind;
 use super::message::{Message, code};
 use super::objects::Object;
+use super::read::Files;
 
-/// Keeps the first cluster that is defined and what belongs to it, and says so.
-pub(super) fn one_cluster(objects: &mut Vec<Object<'_>>) -> Option<Message> {
+/// Reports several cluster definitions as an error, unless the input also has Nodes. The export of a Cluster API
+/// management cluster has both; it keeps the first definition and the objects that belong to it, with a warning.
+pub(super) fn one_cluster(objects: &mut Vec<Object<'_>>, files: &Files) -> Option<Message> {
     let is_definition =
         |object: &Object<'_>| matches!(object.kind, Kind::KopsCluster | Kind::ClusterApi | Kind::Eksctl | Kind::Local);
     let all: Vec<Object<'_>> = objects.iter().filter(|object| is_definition(object)).copied().collect();
     let first = *all.first().filter(|_| all.len() > 1)?;
+    let help = "pass the files of only one cluster";
+    if !objects.iter().any(|object| object.kind == Kind::Node) {
+        let text = format!(
+            "{} clusters are defined in the input, but a scenario describes only one; the first is at {}",
+            all.len(),
+            files.place(first.at)
+        );
+        return Some(Message::error(code::DOUBTFUL, files.place(all[1].at), text).help(help));
+    }
     let plane = first.at.text_at("spec.controlPlaneRef.name");
     objects.retain(|object| match object.kind {
         Kind::KopsCluster | Kind::ClusterApi | Kind::Eksctl | Kind::Local => {
@@ -28,5 +39,5 @@ pub(super) fn one_cluster(objects: &mut Vec<Object<'_>>) -> Option<Message> {
         all.len(),
         first.name
     );
-    Some(Message::warning(code::DOUBTFUL, "", text).help("pass the files of only one cluster"))
+    Some(Message::warning(code::DOUBTFUL, "", text).help(help))
 }

@@ -9,6 +9,9 @@ use crate::config::escaped;
 /// Longest line that a comment stands at the end of.
 const COLUMNS: usize = 110;
 
+/// Millicores or MiB from which no `cpu` or `memory` setting of a scenario warns about a missing unit.
+const UNAMBIGUOUS_AMOUNT: u32 = 100;
+
 /// Says what the words mean.
 const HEAD: &str = "\
 # Written by `rollproof import`. Comments show the origin of each value:
@@ -41,7 +44,7 @@ pub(super) fn page(tables: &[Table], names: &[String]) -> String {
 }
 
 fn push(text: &mut String, row: &Row, names: &[String]) {
-    let line = format!("{} = {}", row.key, row.value);
+    let line = format!("{} = {}", row.key, written_value(row));
     let origin = match &row.origin {
         Origin::Taken(spot) => format!("read {}", place(*spot, names)),
         Origin::Guessed(reason) => format!("assumed: {}", escaped(reason)),
@@ -51,6 +54,19 @@ fn push(text: &mut String, row: &Row, names: &[String]) {
         true => writeln!(text, "# {origin}\n{line}"),
         false => writeln!(text, "{line}  # {origin}"),
     };
+}
+
+/// The value of a row as TOML. Small amounts of CPU and memory get a unit, without which a scenario warns about them.
+fn written_value(row: &Row) -> String {
+    let unit = match row.key.rsplit('.').next() {
+        Some("cpu") => "m",
+        Some("memory") => "Mi",
+        Some(_) | None => return row.value.clone(),
+    };
+    match row.value.parse::<u32>() {
+        Ok(amount @ 1..UNAMBIGUOUS_AMOUNT) => format!("\"{amount}{unit}\""),
+        Ok(_) | Err(_) => row.value.clone(),
+    }
 }
 
 /// A lost field in words.

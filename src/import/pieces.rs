@@ -15,6 +15,9 @@ pub(super) struct Piece<'t> {
 /// Around the logs of each container in a dump. Source: kubectl `pkg/cmd/clusterinfo/clusterinfo_dump.go`.
 const LOGS: (&str, &str) = ("==== START logs", "==== END logs");
 
+/// The line after which `helm install --dry-run` prints the free-form notes of a chart.
+const HELM_NOTES: &str = "NOTES:";
+
 /// The pieces of a text, in order.
 pub(super) fn pieces(text: &str) -> Vec<Piece<'_>> {
     let mut cutter = Cutter { text, at: 0, line: 1, pieces: Vec::new() };
@@ -35,8 +38,15 @@ struct Cutter<'t> {
 impl Cutter<'_> {
     fn step(&mut self) {
         let rest = &self.text[self.at..];
-        if rest.starts_with(char::is_whitespace) {
-            self.skip_to(rest.find(|c: char| !c.is_whitespace()).unwrap_or(rest.len()));
+        let content = rest.trim_start();
+        let blank = &rest[..rest.len() - content.len()];
+        // Indentation is significant in YAML, so the first line keeps it.
+        let is_yaml = !content.is_empty() && !content.starts_with(['{', '[']);
+        let skipped = if is_yaml { blank.rfind('\n').map_or(0, |newline| newline + 1) } else { blank.len() };
+        if skipped > 0 {
+            self.skip_to(skipped);
+        } else if is_helm_notes(rest) {
+            self.skip_to(end_of_notes(rest));
         } else if rest.starts_with(LOGS.0) {
             let end = rest.find(LOGS.1).map_or(rest.len(), |end| end_of_line(rest, end));
             self.skip_to(end);
@@ -57,6 +67,20 @@ impl Cutter<'_> {
         self.line += passed.iter().filter(|byte| **byte == b'\n').count() as u32;
         self.at += length;
     }
+}
+
+fn is_helm_notes(text: &str) -> bool {
+    text.strip_prefix(HELM_NOTES).is_some_and(|rest| rest.lines().next().is_none_or(|rest| rest.trim().is_empty()))
+}
+
+/// Helm's notes extend to the end of the text, unless further manifests were appended after a `---`.
+fn end_of_notes(text: &str) -> usize {
+    let starts_manifest = |at: &usize| {
+        let mut lines = text[*at..].lines();
+        let is_header = |line: &str| ["# Source: ", "apiVersion:", "kind:"].iter().any(|start| line.starts_with(start));
+        lines.next() == Some("---") && lines.next().is_some_and(is_header)
+    };
+    text.match_indices("\n---").map(|(at, _)| at + 1).find(starts_manifest).unwrap_or(text.len())
 }
 
 fn end_of_line(text: &str, from: usize) -> usize {
@@ -102,7 +126,7 @@ fn end_of_yaml(text: &str) -> usize {
     let (mut at, mut seen) = (0, [false; 2]);
     while at < text.len() {
         let rest = &text[at..];
-        if at > 0 && (rest.starts_with('{') || rest.starts_with(LOGS.0)) {
+        if at > 0 && (rest.starts_with('{') || rest.starts_with(LOGS.0) || is_helm_notes(rest)) {
             return at;
         }
         if rest.starts_with("---") {
@@ -118,29 +142,28 @@ fn end_of_yaml(text: &str) -> usize {
     text.len()
 }
 
-/// The text with the lines blanked that cannot begin anything in YAML at the margin, which is where programs write
-/// their messages; and how many there were.
-pub(super) fn without_messages(text: &str) -> (String, usize) {
-    let (mut kept, mut dropped) = (String::with_capacity(text.len()), 0);
-    for line in text.split_inclusive('\n') {
-        if is_message(line) {
-            dropped += 1;
-            kept.extend(line.chars().filter(|c| matches!(c, '\n' | '\r')));
-        } else {
-            kept.push_str(line);
+/// Replaces log messages with spaces, so that lines and byte offsets stay valid. Returns `None` if there are none.
+pub(super) fn without_messages(text: &str) -> Option<String> {
+    text.lines().any(is_message).then(|| {
+        let mut kept = String::with_capacity(text.len());
+        for line in text.split_inclusive('\n') {
+            let content = line.trim_end_matches(['\n', '\r']);
+            let blanked = if is_message(content) { content.len() } else { 0 };
+            kept.extend(std::iter::repeat_n(' ', blanked));
+            kept.push_str(&line[blanked..]);
         }
-    }
-    (kept, dropped)
+        kept
+    })
 }
 
+/// Whether a line is a sentence that a program printed. Shorter lines may be the remains of a key and its value.
 fn is_message(line: &str) -> bool {
-    let structure = [' ', '\t', '#', '-', '.', '%', '{', '}', '[', ']', '"', '\'', '&', '?', '\n', '\r'];
-    if line.starts_with(structure) {
+    const MIN_WORDS: usize = 3;
+    if !line.starts_with(char::is_alphabetic) || line.split_whitespace().count() < MIN_WORDS {
         return false;
     }
-    // A key is one word before a colon; what people read has more of them.
-    let key = line.split_once(':').map(|(key, _)| key);
-    key.is_none_or(|key| key.trim_end().contains(' '))
+    // A key is a single word before a colon.
+    line.split_once(':').is_none_or(|(key, _)| key.trim_end().contains(' ') || key.eq_ignore_ascii_case("warning"))
 }
 
 #[cfg(test)]
@@ -171,7 +194,9 @@ mod tests {
     #[test]
     fn messages_are_blanked_and_lines_stay_where_they_are() {
         let text = "E1218 10:00:00 memcache.go:265] couldn't get\nError from server\napiVersion: v1\nitems:\n- a\n";
-        let (kept, dropped) = without_messages(text);
-        assert_eq!((kept.as_str(), dropped), ("\n\napiVersion: v1\nitems:\n- a\n", 2));
+        let kept = without_messages(text).expect("two lines are messages");
+        assert_eq!(kept.lines().map(str::trim).collect::<Vec<_>>(), ["", "", "apiVersion: v1", "items:", "- a"]);
+        assert_eq!(kept.len(), text.len());
+        assert_eq!(without_messages("kind Pod\nspe\n"), None);
     }
 }

@@ -1,22 +1,24 @@
-//! Paths to documents: files, folders with all that is in them, standard input. One file after the other is read and let
-//! go of, so that a dump of a large cluster is never there twice.
+//! Reads files, directories and standard input into documents. Each file is released once it is parsed, so a large
+//! dump is never in memory twice.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use super::kustomize::{self, Kustomization, Role};
 use super::message::{Message, Unusable, code};
-use super::node::Node;
-use super::pieces::{Piece, pieces, without_messages};
-use super::sniff::names_a_kind;
-use super::unrendered::{self, Unrendered};
+use super::node::{At, Node};
+use super::objects::Flattened;
+use super::parse::{self, EXPORT_HELP, Parsed, Unparsed};
+use super::pattern::Pattern;
+use super::sniff::{looks_like_manifest, names_a_kind};
 use super::walk::{Entry, MAX_ENTRIES, MAX_LEVELS, TooFar, walk};
-use super::yaml::{self, Fault, MAX_COPIED, MAX_DOCUMENTS, MAX_WIDTH};
-use super::{inner_form, json};
+use super::yaml::MAX_DOCUMENTS;
+use super::{damage, inner_form, page, unrendered};
 use crate::config::code as config_code;
 use crate::config::source;
-use crate::config::{Diagnostics, Sources, no_text, utf16};
+use crate::config::{no_text, utf16};
 
 /// Most that is read at a time, all files together: 1 GiB. A dump of 5,000 nodes has 300 MB.
 pub const MAX_BYTES: u64 = 1 << 30;
@@ -34,28 +36,53 @@ pub(super) struct Document {
     pub(super) node: Node,
 }
 
-/// Everything that the files say.
+/// A YAML or JSON file in a directory that contributes nothing to the scenario.
+#[derive(Clone, Debug)]
+pub(super) struct Skipped {
+    pub(super) name: String,
+    pub(super) reason: &'static str,
+}
+
+const NOT_A_MANIFEST: &str = "not a Kubernetes manifest";
+const ADVICE: &str = "written by `rollproof advise --patch`";
+
+/// The parsed input of an import.
 #[derive(Clone, Debug, Default)]
 pub struct Files {
     pub(super) names: Vec<String>,
     pub(super) documents: Vec<Document>,
     pub(super) messages: Vec<Message>,
+    pub(super) skipped: Vec<Skipped>,
+    kustomizations: Vec<Kustomization>,
+    /// The role of each file in `names`. Known only after all files are read.
+    roles: Vec<Role>,
+    /// For each file that does not end with a closing bracket: its index and the number of its last non-blank line.
+    open_last_lines: BTreeMap<u32, u32>,
     bytes: u64,
 }
 
 impl Files {
-    /// Reads files, folders and, for `-`, standard input. Of a folder all YAML and JSON is read, in the order of its
-    /// names; what is no object there is told and passed over, but a file that was named must be one.
+    /// Reads files, directories and, for `-`, standard input. Directories are searched recursively for YAML and JSON
+    /// files, in name order; those that are plainly not manifests are skipped and counted.
     ///
     /// # Errors
-    /// With everything that cannot be read.
+    /// Lists every file that is unreadable or damaged.
     pub fn read(paths: &[PathBuf], stdin: &mut dyn Read) -> Result<Files, Unusable> {
+        Files::read_excluding(paths, stdin, &[])
+    }
+
+    /// Like [`Files::read`], but does not open files whose path matches one of the `exclude` patterns.
+    ///
+    /// # Errors
+    /// Lists every file that is unreadable or damaged.
+    pub fn read_excluding(paths: &[PathBuf], stdin: &mut dyn Read, exclude: &[Pattern]) -> Result<Files, Unusable> {
         let mut files = Files::default();
         let mut asked = BTreeSet::new();
         for path in paths.iter().filter(|path| asked.insert(path.as_path())) {
             match path.to_str() {
                 Some("-") => files.take_stdin(stdin),
-                _ if path.is_dir() => files.folder(path),
+                _ if path.is_dir() => files.folder(path, exclude),
+                Some(name) if exclude.iter().any(|pattern| pattern.fits(name)) => {}
                 _ => files.file(path, true),
             }
         }
@@ -72,9 +99,46 @@ impl Files {
         files.checked()
     }
 
-    fn checked(self) -> Result<Files, Unusable> {
+    /// `FILE:LINE` of a value.
+    pub(super) fn place(&self, at: At<'_>) -> String {
+        page::place(at.spot(), &self.names)
+    }
+
+    /// The role of the file that contains a value.
+    pub(super) fn role(&self, at: At<'_>) -> &Role {
+        self.roles.get(at.file as usize).unwrap_or(&Role::Standalone)
+    }
+
+    /// The last non-blank line of the file that contains a value, unless a closing bracket shows that it is complete.
+    pub(super) fn open_last_line(&self, at: At<'_>) -> Option<u32> {
+        self.open_last_lines.get(&at.file).copied()
+    }
+
+    /// Runs the checks that need all files, and fails if any file had an error.
+    fn checked(mut self) -> Result<Files, Unusable> {
+        self.remove_patches();
+        let mut errors = Vec::new();
+        for documents in self.documents.chunk_by(|a, b| a.file == b.file) {
+            errors.extend(damage::check_headers(&Flattened::of(documents), &self));
+        }
+        self.messages.extend(errors);
+        if self.documents.is_empty() {
+            // With nothing else to import, unrendered input is the reason for the failure.
+            let unrendered = self.messages.iter_mut().filter(|message| message.code == code::NOT_RENDERED);
+            unrendered.for_each(|message| message.is_error = true);
+        }
         let failed = self.messages.iter().any(|message| message.is_error);
         if failed { Err(Unusable { messages: self.messages }) } else { Ok(self) }
+    }
+
+    /// Removes the documents of kustomize patches, which are not objects of their own.
+    fn remove_patches(&mut self) {
+        let kustomize::Resolved { roles, warnings } = kustomize::resolve(&self.kustomizations, &self.names);
+        self.messages.extend(warnings);
+        self.documents.retain(|document| !matches!(roles[document.file as usize], Role::Patch | Role::Advice));
+        let advice = self.names.iter().zip(&roles).filter(|(_, role)| **role == Role::Advice);
+        self.skipped.extend(advice.map(|(name, _)| Skipped { name: name.clone(), reason: ADVICE }));
+        self.roles = roles;
     }
 
     fn error(&mut self, code: &'static str, place: &str, text: impl Into<String>, help: &str) {
@@ -82,10 +146,10 @@ impl Files {
         self.messages.push(if help.is_empty() { message } else { message.help(help) });
     }
 
-    /// All YAML and JSON of a folder that was named. What it leads to is known before the first file is opened.
-    fn folder(&mut self, folder: &Path) {
+    /// Reads a directory. Its total size is checked before the first file is opened.
+    fn folder(&mut self, folder: &Path, exclude: &[Pattern]) {
         let name = folder.display().to_string();
-        let entries = match walk(folder) {
+        let entries = match walk(folder, exclude) {
             Ok(entries) => entries,
             Err(far) => return self.too_far(&name, &far),
         };
@@ -93,13 +157,17 @@ impl Files {
         if entries.iter().map(size).fold(self.bytes, u64::saturating_add) > MAX_BYTES {
             return self.too_large(&name);
         }
-        let before = self.names.len();
         for entry in &entries {
             let place = |path: &Path| path.display().to_string();
             match entry {
                 Entry::File(path, _) => self.file(path, false),
-                Entry::Chart(path) if path == folder => return self.unrendered(&name, &Unrendered::chart(&name), true),
-                Entry::Chart(path) => self.unrendered(&place(path), &Unrendered::chart(&place(path)), false),
+                Entry::Chart(path) => self.messages.push(unrendered::chart(&place(path))),
+                Entry::Unreachable { path, error, is_manifest } => {
+                    let text = format!("cannot read this path or the target of this symbolic link: {error}");
+                    let message = Message::warning(config_code::UNREADABLE, place(path), text)
+                        .help("restore the missing file, or remove the link");
+                    self.messages.push(Message { is_error: *is_manifest, ..message });
+                }
                 Entry::Link(path) => {
                     let message = Message::warning(
                         config_code::UNREADABLE,
@@ -120,8 +188,7 @@ impl Files {
                 }
             }
         }
-        let is_closed = entries.iter().any(|entry| matches!(entry, Entry::Closed(path, _) if path == folder));
-        if before == self.names.len() && !is_closed {
+        if entries.iter().all(|entry| matches!(entry, Entry::Link(_))) && exclude.is_empty() {
             let help = "pass a directory that contains .yaml, .yml or .json files, or pass the files directly";
             self.error(code::NO_OBJECT, &name, "the directory contains no YAML or JSON files", help);
         }
@@ -139,11 +206,6 @@ impl Files {
                 self.error(config_code::TOO_MUCH, &path.display().to_string(), text, help);
             }
         }
-    }
-
-    fn unrendered(&mut self, place: &str, found: &Unrendered, is_named: bool) {
-        let message = Message::warning(code::NOT_RENDERED, place, found.what.clone()).help(found.help.clone());
-        self.messages.push(Message { is_error: is_named, ..message });
     }
 
     fn file(&mut self, path: &Path, is_named: bool) {
@@ -174,16 +236,6 @@ impl Files {
         self.error(config_code::TOO_MUCH, name, text, help);
     }
 
-    fn too_many(&mut self, place: &str) {
-        let help = "export fewer namespaces or kinds, or omit this file";
-        self.error(
-            config_code::TOO_MUCH,
-            place,
-            format!("the input exceeds the import limit of {MAX_DOCUMENTS} YAML or JSON documents"),
-            help,
-        );
-    }
-
     fn take_stdin(&mut self, stdin: &mut dyn Read) {
         let (mut bytes, left) = (Vec::new(), MAX_BYTES - self.bytes);
         let read = stdin.take(SNIFFED as u64).read_to_end(&mut bytes).and_then(|read| match read < SNIFFED {
@@ -199,156 +251,100 @@ impl Files {
                 code::NO_OBJECT,
                 STDIN,
                 format!("no Kubernetes objects found in the first {} MiB of the input", SNIFFED >> 20),
-                GATHER,
+                EXPORT_HELP,
             ),
             Ok(true) if bytes.len() as u64 > left => self.too_large(STDIN),
             Ok(true) => self.bytes(STDIN.to_owned(), bytes, true),
         }
     }
 
-    /// The documents of a file's bytes.
+    /// Parses the contents of one file. `is_named` is false for a file that was found in a directory.
     fn bytes(&mut self, name: String, bytes: Vec<u8>, is_named: bool) {
         self.bytes += bytes.len() as u64;
-        let file = self.names.len() as u32;
         self.names.push(name.clone());
-        let text = match utf16(&bytes) {
-            Some(text) => text,
-            None if no_text(&bytes).is_some() => return self.not_utf8(name, &bytes),
-            None => match String::from_utf8(bytes) {
-                Ok(text) => text,
-                Err(error) => return self.not_utf8(name, error.as_bytes()),
-            },
+        let text = match decode(&name, bytes, is_named) {
+            Ok(Some(text)) => text,
+            Ok(None) => return self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST }),
+            Err(error) => return self.messages.push(error),
         };
-        let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
-        let (before, said) = (self.documents.len(), self.messages.len());
-        let pieces = pieces(text);
-        if before + pieces.len() > MAX_DOCUMENTS {
-            return self.too_many(&name);
-        }
-        for piece in pieces {
-            match self.piece(file, piece) {
-                Ok(()) => {}
-                // Between objects stands what programs said; alone it is a mistake.
-                Err(_) if !piece.text.contains("kind") && before < self.documents.len() => {}
-                Err(fault) => {
-                    // The rest of a file that is broken or a template would only say it again.
-                    self.fault(&name, text, piece, &fault, is_named);
-                    break;
-                }
+        let is_expected = || {
+            let is_kustomization = kustomize::FILE_NAMES.iter().any(|known| Path::new(&name).ends_with(known));
+            is_named || is_kustomization || looks_like_manifest(&text)
+        };
+        match parse::parse(&name, &text) {
+            Ok(parsed) if self.documents.len() + parsed.documents.len() > MAX_DOCUMENTS => {
+                self.messages.push(parse::too_many_documents(&name));
             }
-        }
-        if before == self.documents.len() && said == self.messages.len() {
-            let message = match unrendered::is_table(text) {
-                true => Message::warning(code::NO_OBJECT, name, "the input is kubectl table output, not YAML or JSON")
-                    .help(GATHER),
-                false => Message::warning(code::NO_OBJECT, name, "the file contains no Kubernetes objects"),
-            };
-            self.messages.push(message);
+            Ok(parsed) => self.add(name, &text, parsed, is_named),
+            Err(Unparsed::Template { place }) if is_expected() || unrendered::has_top_level_action(&text) => {
+                self.messages.push(unrendered::template(&place));
+            }
+            Err(Unparsed::Invalid(error)) if is_expected() => self.messages.push(error),
+            Err(Unparsed::Template { .. } | Unparsed::Invalid(_)) => {
+                self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST });
+            }
         }
     }
 
-    fn not_utf8(&mut self, name: String, bytes: &[u8]) {
-        let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-        sources.add_bytes(name.clone(), bytes, &problems);
-        for problem in problems.sorted() {
-            self.error(problem.code, &name, problem.message, problem.help.as_deref().unwrap_or_default());
-        }
-    }
-
-    fn piece(&mut self, file: u32, piece: Piece<'_>) -> Result<(), Fault> {
-        let mut twice = Vec::new();
-        let json =
-            if piece.text.starts_with(['{', '[']) { json::value(piece.text, piece.line, &mut twice) } else { None };
-        let read = match json {
-            Some(read) => read.map(|value| vec![value]),
-            None => yaml::documents(piece.text, piece.line, &mut twice),
-        };
-        let read = read.or_else(|fault| {
-            // A warning of kubectl before, between or after the objects, where both streams went to one file.
-            let (kept, dropped) = without_messages(piece.text);
-            if dropped == 0 || matches!(fault, Fault::Copies { .. } | Fault::Width { .. } | Fault::Documents { .. }) {
-                return Err(fault);
-            }
-            twice.clear();
-            yaml::documents(&kept, piece.line, &mut twice).map_err(|_| fault)
-        });
-        for node in read? {
+    /// Adds the documents of the file that was named last.
+    fn add(&mut self, name: String, text: &str, parsed: Parsed, is_named: bool) {
+        let file = self.names.len() as u32 - 1;
+        let (first, known_kustomizations) = (self.documents.len(), self.kustomizations.len());
+        let is_empty = parsed.documents.iter().all(Node::is_null);
+        for node in parsed.documents.into_iter().filter(|node| !node.is_null()) {
             let node = if inner_form::is_inner(&node) { inner_form::outer(node) } else { node };
-            if matches!(node.value, super::node::Value::Scalar { .. }) {
+            if let Some(kustomization) = Kustomization::of(At { file, node: &node }, &name, text) {
+                self.kustomizations.push(kustomization);
                 continue;
             }
-            let name = &self.names[file as usize];
-            let folder =
-                Path::new(name).parent().map(|folder| folder.display().to_string()).filter(|folder| !folder.is_empty());
-            if let Some(found) = unrendered::recognised(&node, folder.as_deref().unwrap_or(".")) {
-                let place = format!("{name}:{}", node.line);
-                self.messages.push(Message::warning(code::NOT_RENDERED, place, found.what).help(found.help));
-            }
+            self.messages.extend(unrendered::gitops_resource(&node, &format!("{name}:{}", node.line)));
             self.documents.push(Document { file, node });
         }
-        for double in twice {
-            let place = format!("{}:{}", self.names[file as usize], double.line);
-            let text = format!("duplicate key `{}`; the last value is used", double.key);
-            self.messages.push(Message::warning(config_code::DUPLICATE, place, text));
+        let documents = &self.documents[first..];
+        if !Flattened::of(documents).is_manifest() && known_kustomizations == self.kustomizations.len() {
+            if !is_named && !is_empty {
+                return self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST });
+            }
+            let compose = documents.iter().find_map(|document| unrendered::compose_file(&document.node, &name));
+            return self.messages.push(compose.unwrap_or_else(|| match unrendered::is_table(text) {
+                true => parse::table_output(&name),
+                false => Message::warning(code::NO_OBJECT, name, "the file contains no Kubernetes objects"),
+            }));
         }
-        Ok(())
-    }
-
-    fn fault(&mut self, name: &str, text: &str, piece: Piece<'_>, fault: &Fault, is_named: bool) {
-        let (Fault::Syntax { at, .. }
-        | Fault::Template { at }
-        | Fault::Copies { at }
-        | Fault::Width { at }
-        | Fault::Documents { at }) = fault;
-        let at = (0..=(piece.start + at).min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
-        let before = &text[..at];
-        let line = before.matches('\n').count() + 1;
-        let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-        let place = format!("{name}:{line}:{column}");
-        let message = match fault {
-            Fault::Copies { .. } => {
-                let text =
-                    format!("YAML aliases expand to more than {MAX_COPIED} values, which exceeds the import limit");
-                Message::error(config_code::TOO_MUCH, place, text)
-                    .help("replace the aliases with the values that they refer to")
-            }
-            Fault::Width { .. } => {
-                let text =
-                    format!("a list or mapping has more than {MAX_WIDTH} entries, which exceeds the import limit");
-                Message::error(config_code::TOO_MUCH, place, text)
-                    .help("omit this file; it is unlikely to be a Kubernetes manifest")
-            }
-            Fault::Documents { .. } => return self.too_many(&place),
-            Fault::Template { .. } | Fault::Syntax { .. } if unrendered::is_template(piece.text) => {
-                return self.unrendered(&place, &Unrendered::template(), is_named);
-            }
-            Fault::Template { .. } => Message::error(
-                config_code::SYNTAX,
-                place,
-                "invalid manifest: expected a key, but found a YAML mapping or list",
-            ),
-            Fault::Syntax { .. } if unrendered::is_table(text) => {
-                Message::error(code::NO_OBJECT, name, "the input is kubectl table output, not YAML or JSON")
-                    .help(GATHER)
-            }
-            Fault::Syntax { message, .. } => {
-                let message = Message::error(config_code::SYNTAX, place, format!("invalid YAML: {message}"));
-                // Copied from a web page, it looks like a space and is none.
-                match text.lines().nth(line - 1).is_some_and(|line| line.contains('\u{a0}')) {
-                    true => {
-                        message.help("this line contains a no-break space (U+00A0); replace it with a regular space")
-                    }
-                    false => message,
-                }
-            }
-        };
-        self.messages.push(Message { is_error: is_named, ..message });
+        if !text.trim_end().ends_with([']', '}']) {
+            self.open_last_lines.insert(file, text.trim_end().lines().count() as u32);
+        }
+        for duplicate in parsed.duplicate_keys {
+            let key = duplicate.key.map(|key| format!(" `{key}`")).unwrap_or_default();
+            let text = format!("duplicate key{key}; the last value is used");
+            self.messages.push(Message::warning(config_code::DUPLICATE, format!("{name}:{}", duplicate.line), text));
+        }
     }
 }
 
-/// What to run for objects that a program can read.
-const GATHER: &str =
-    "export objects with `kubectl get -o yaml`; `rollproof import --print-command` prints the full command";
+/// Decodes UTF-8 or UTF-16 and removes byte order marks. Returns `None` for text in another encoding that was found in
+/// a directory and is not a manifest.
+fn decode(name: &str, bytes: Vec<u8>, is_named: bool) -> Result<Option<String>, Message> {
+    let text = match (utf16(&bytes), no_text(&bytes)) {
+        (Some(text), _) => text,
+        (None, Some((what, help))) => return Err(Message::error(config_code::ENCODING, name, what).help(help)),
+        (None, None) => match String::from_utf8(bytes) {
+            Ok(text) => text,
+            Err(error) if is_named || looks_like_manifest(&String::from_utf8_lossy(error.as_bytes())) => {
+                let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+                let place = format!("{name}:{}", valid.split(|byte| *byte == b'\n').count());
+                let error = Message::error(config_code::ENCODING, place, "this line is not valid UTF-8");
+                return Err(error.help("save the file as UTF-8"));
+            }
+            Err(_) => return Ok(None),
+        },
+    };
+    // Concatenated files keep their byte order marks, each at the start of a line.
+    Ok(Some(match text.contains('\u{feff}') {
+        true => text.trim_start_matches('\u{feff}').replace("\n\u{feff}", "\n"),
+        false => text,
+    }))
+}
 
 /// Whether it is a terminal, a disk or an endless source such as `/dev/zero`.
 #[cfg(unix)]

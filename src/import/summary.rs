@@ -10,7 +10,7 @@ use super::kinds::Kind;
 use super::message::Message;
 use super::objects::Object;
 use super::page::{page, place};
-use super::read::Files;
+use super::read::{Files, Skipped};
 use super::sheet::{Origin, Table};
 use super::workload::Workload;
 
@@ -47,6 +47,7 @@ pub struct Imported {
     kinds: Vec<(String, usize, Kind)>,
     pub(super) tables: Vec<Table>,
     names: Vec<String>,
+    skipped: Vec<Skipped>,
 }
 
 pub(super) fn imported(files: &Files, objects: &[Object<'_>], composed: Composed, messages: Vec<Message>) -> Imported {
@@ -77,6 +78,7 @@ pub(super) fn imported(files: &Files, objects: &[Object<'_>], composed: Composed
         kinds: kinds.into_iter().map(|((kind, word), count)| (word.to_owned(), count, kind)).collect(),
         tables: composed.tables,
         names: files.names.clone(),
+        skipped: files.skipped.clone(),
     }
 }
 
@@ -85,8 +87,12 @@ impl Imported {
     pub fn line(&self) -> String {
         let Counts { taken, guessed, lost } = self.counts;
         let many = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
+        let skipped = match self.skipped.len() {
+            0 => String::new(),
+            count => format!(", {} skipped", many(count, "file")),
+        };
         format!(
-            "{} as {} on {}: {} read, {guessed} assumed, {lost} not simulated",
+            "{} as {} on {}: {} read, {guessed} assumed, {lost} not simulated{skipped}",
             many(self.objects, "object"),
             many(self.apps, "workload"),
             many(self.machines as usize, "node"),
@@ -100,6 +106,12 @@ impl Imported {
         let mut text = String::new();
         for (word, count, kind) in &self.kinds {
             text.push_str(&format!("{count:>6}  {:<widest$}  {}\n", crate::config::escaped(word), kind.said()));
+        }
+        let mut reasons: BTreeMap<&str, usize> = BTreeMap::new();
+        self.skipped.iter().for_each(|file| *reasons.entry(file.reason).or_default() += 1);
+        for (reason, count) in reasons {
+            let noun = if count == 1 { "file" } else { "files" };
+            text.push_str(&format!("{count:>6}  {noun:<widest$}  skipped: {reason}\n"));
         }
         text + &self.line()
     }
@@ -130,12 +142,14 @@ impl Imported {
         let messages = self.messages.iter().map(|message| {
             json!({ "code": message.code, "place": message.place, "text": message.text, "help": message.help })
         });
+        let skipped = self.skipped.iter().map(|file| json!({ "file": file.name, "reason": file.reason }));
         json!({
             "schema": 1,
             "scenario": self.scenario,
             "counts": self.counts,
             "values": values,
             "lost": lost,
+            "skipped_files": skipped.collect::<Vec<_>>(),
             "kinds": kinds.collect::<Vec<_>>(),
             "messages": messages.collect::<Vec<_>>(),
         })

@@ -1,106 +1,93 @@
-//! What people take for manifests and what is none yet: each with the command that makes manifests of it.
+//! Input that a tool must render before it becomes manifests. Each warning names the command that does so.
 
-use super::node::{Node, Value};
+use super::message::{Message, code};
+use super::node::Node;
+use crate::config::escape::shell_word;
 
-/// What a text is that has no object in it, and what to run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Unrendered {
-    pub(super) what: String,
-    pub(super) help: String,
+fn warning(place: &str, text: &str, help: impl Into<String>) -> Message {
+    Message::warning(code::NOT_RENDERED, place, text).help(help)
 }
 
-impl Unrendered {
-    fn new(what: &str, help: impl Into<String>) -> Unrendered {
-        Unrendered { what: what.to_owned(), help: help.into() }
-    }
-
-    /// A file of a Helm chart.
-    pub(super) fn template() -> Unrendered {
-        let help = "render the chart first: `helm template CHART | rollproof import -`";
-        Unrendered::new("the file is an unrendered template (it contains `{{ }}`)", help)
-    }
-
-    /// The folder of a Helm chart.
-    pub(super) fn chart(folder: &str) -> Unrendered {
-        Unrendered::new(
-            "the directory is an unrendered Helm chart",
-            format!("render the chart first: `helm template {folder} | rollproof import -`"),
-        )
-    }
-
-    /// A folder whose kustomization does more than to list its files.
-    pub(super) fn kustomization(folder: &str) -> Unrendered {
-        let what = "rollproof does not apply the patches, bases or generators of this kustomization";
-        Unrendered::new(
-            what,
-            format!("build the kustomization first: `kubectl kustomize {folder} | rollproof import -`"),
-        )
-    }
+/// The warning for a file with Go template actions.
+pub(super) fn template(place: &str) -> Message {
+    let help = "render the chart first: `helm template CHART | rollproof import -`";
+    warning(place, "the file is an unrendered template (it contains `{{ }}`)", help)
 }
 
-/// Whether values stand in double braces outside of quotes and comments, as Go's templates have them.
-pub(super) fn is_template(text: &str) -> bool {
-    text.lines().any(|line| {
-        let code = line.trim_start();
-        !code.starts_with('#') && code.find("{{").is_some_and(|at| !code[..at].contains(['"', '\'']))
-    })
+/// The warning for a replica count that is a shell-style variable.
+pub(super) fn variable(place: &str) -> Message {
+    let help = "substitute the variables first, for example with `envsubst`";
+    warning(place, "`replicas` is an unsubstituted variable, so the replica count is unknown", help)
 }
 
-/// A table that `kubectl get` prints for people.
+/// The warning for the directory of a Helm chart.
+pub(super) fn chart(folder: &str) -> Message {
+    let help = format!("render the chart first: `helm template {} | rollproof import -`", shell_word(folder));
+    warning(folder, "the directory is an unrendered Helm chart", help)
+}
+
+/// The warning for a kustomization in `folder` that does more than list files.
+pub(super) fn kustomization(place: &str, folder: &str) -> Message {
+    let help =
+        format!("build the kustomization first: `kubectl kustomize {} | rollproof import -`", shell_word(folder));
+    warning(place, "rollproof does not apply the patches, bases or generators of this kustomization", help)
+}
+
+/// The warning for a partial object that no kustomization in the input lists as a patch.
+pub(super) fn patch(place: &str) -> Message {
+    let help = "build the kustomization that uses it first: `kubectl kustomize DIRECTORY | rollproof import -`";
+    warning(place, "this partial object looks like a kustomize patch, which rollproof does not apply", help)
+}
+
+/// The warning for a Docker Compose file, if `document` is one.
+pub(super) fn compose_file(document: &Node, place: &str) -> Option<Message> {
+    document.child("services")?;
+    let help = "convert the file to Kubernetes manifests first: `kompose convert`";
+    Some(warning(place, "this is a Docker Compose file, not a Kubernetes manifest", help))
+}
+
+/// The warning for a GitOps resource that deploys objects from another source, if `document` is one.
+pub(super) fn gitops_resource(document: &Node, place: &str) -> Option<Message> {
+    let text = |key: &str| document.child(key).and_then(Node::text);
+    let (resource, help) = match (text("apiVersion")?.rsplit_once('/')?.0, text("kind")?) {
+        ("helm.toolkit.fluxcd.io", "HelmRelease") => {
+            ("Flux HelmRelease", "render the chart with `helm template`, or export the objects from the live cluster")
+        }
+        ("kustomize.toolkit.fluxcd.io", "Kustomization") => (
+            "Flux Kustomization",
+            "run `kubectl kustomize` on the directory that it references, or export the objects from the live cluster",
+        ),
+        ("argoproj.io", "Application" | "ApplicationSet") => (
+            "Argo CD Application",
+            "render the objects with `argocd app manifests NAME`, or export them from the live cluster",
+        ),
+        _ => return None,
+    };
+    Some(warning(place, &format!("rollproof cannot read the objects that this {resource} deploys"), help))
+}
+
+/// Whether a template action explains a syntax error in the line that starts at byte `line_start`.
+///
+/// Braces elsewhere prove nothing: rendered manifests contain them in alert rules and other embedded files.
+pub(super) fn is_template(text: &str, line_start: usize) -> bool {
+    let line = text[line_start..].lines().next().unwrap_or_default();
+    // The parser notices an action on a line of its own only at the next key.
+    let previous = text[..line_start].lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();
+    let is_indented_by_tab = line.trim_start_matches(' ').starts_with('\t');
+    let is_near = line.contains("{{") || previous.trim_start().starts_with("{{");
+    is_near && !is_indented_by_tab || has_top_level_action(text)
+}
+
+/// Whether a line starts with a Go or Jinja template action, which is never valid in a manifest.
+pub(super) fn has_top_level_action(text: &str) -> bool {
+    text.lines().any(|line| line.starts_with("{{") || line.starts_with("{%"))
+}
+
+/// Whether the text is the default table output of `kubectl get`.
 pub(super) fn is_table(text: &str) -> bool {
     let first = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
     let mut columns = first.split_whitespace();
     matches!(columns.next(), Some("NAME" | "NAMESPACE")) && columns.all(|column| !column.contains(char::is_lowercase))
-}
-
-/// What a document is that stands for manifests which a program makes; `folder` is where it lies.
-pub(super) fn recognised(document: &Node, folder: &str) -> Option<Unrendered> {
-    let text = |key: &str| document.child(key).and_then(Node::text);
-    let has = |key: &str| document.child(key).is_some();
-    let api = text("apiVersion").unwrap_or_default();
-    let group = api.rsplit_once('/').map_or("", |(group, _)| group);
-    match (group, text("kind")) {
-        ("kustomize.config.k8s.io", _) => kustomization(document, folder),
-        ("helm.toolkit.fluxcd.io", Some("HelmRelease")) => {
-            let help = "render the chart with `helm template`, or export the objects from the live cluster";
-            Some(Unrendered::new("rollproof cannot read the objects that this Flux HelmRelease deploys", help))
-        }
-        ("kustomize.toolkit.fluxcd.io", Some("Kustomization")) => {
-            let help = "run `kubectl kustomize` on the directory that it references, or export the objects from the \
-                 live cluster";
-            Some(Unrendered::new("rollproof cannot read the objects that this Flux Kustomization deploys", help))
-        }
-        ("argoproj.io", Some("Application" | "ApplicationSet")) => {
-            let help = "render the objects with `argocd app manifests NAME`, or export them from the live cluster";
-            Some(Unrendered::new("rollproof cannot read the objects that this Argo CD Application deploys", help))
-        }
-        (_, Some(_)) => None,
-        (_, None) if has("services") => Some(Unrendered::new(
-            "this is a Docker Compose file, not a Kubernetes manifest",
-            "convert the file to Kubernetes manifests first: `kompose convert`",
-        )),
-        (_, None) if has("resources") || has("patchesStrategicMerge") || has("patches") => {
-            kustomization(document, folder)
-        }
-        (_, None) => None,
-    }
-}
-
-/// A kustomization that only lists files beside it changes nothing: they are read as they are.
-fn kustomization(document: &Node, folder: &str) -> Option<Unrendered> {
-    let Value::Map(entries) = &document.value else { return None };
-    let plain = |(key, value): &(Box<str>, Node)| match &**key {
-        "apiVersion" | "kind" | "metadata" => true,
-        "resources" => {
-            let Value::List(files) = &value.value else { return true };
-            files
-                .iter()
-                .filter_map(Node::text)
-                .all(|file| !file.starts_with("..") && (file.ends_with(".yaml") || file.ends_with(".yml")))
-        }
-        _ => false,
-    };
-    (!entries.iter().all(plain)).then(|| Unrendered::kustomization(folder))
 }
 
 #[cfg(test)]
@@ -108,24 +95,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn braces_in_quotes_and_comments_are_no_template() {
-        assert!(is_template("replicas: {{ .Values.replicas }}\n"));
-        assert!(is_template("{{- if .Values.enabled }}\n"));
-        assert!(!is_template("# {{ x }}\nname: '{{ ds.meta_data.local_hostname }}'\n"));
+    fn only_braces_that_explain_the_error_make_a_template() {
+        assert!(is_template("replicas: {{ .Values.replicas }}\n", 0));
+        assert!(is_template("a: [\n{{- if .Values.enabled }}\n", 0));
+        assert!(!is_template("a: [\nb: |\n  Pod {{ $labels.pod }} is down\n", 0));
     }
 
     #[test]
-    fn a_kustomization_that_lists_files_needs_no_build_and_one_that_patches_does() {
-        let found = |text: &str| {
-            let node = crate::import::yaml::documents(text, 1, &mut Vec::new()).expect("it is YAML").remove(0);
-            recognised(&node, "shop").map(|found| found.help)
-        };
-        assert_eq!(
-            found("kind: Kustomization\napiVersion: kustomize.config.k8s.io/v1beta1\nresources: [web.yaml]"),
-            None
-        );
-        let help = found("resources: [../base]\npatches: [{path: x.yaml}]").expect("it patches");
-        assert!(help.contains("kubectl kustomize shop"), "{help}");
+    fn suggested_commands_quote_the_directory() {
+        let help = |message: Message| message.help.unwrap_or_default();
+        assert!(help(chart("my chart; touch x")).contains("helm template 'my chart; touch x' |"));
+        assert!(help(kustomization("k:1", "it's\n")).contains("kubectl kustomize 'it'\\''s\\n' |"));
     }
 
     #[test]

@@ -4,6 +4,9 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::kustomize;
+use super::pattern::Pattern;
+
 /// Most files and folders that are looked at below one folder. A repository of a large company has some ten thousand; a
 /// home folder or a whole disk has more.
 pub const MAX_ENTRIES: usize = 100_000;
@@ -19,6 +22,13 @@ pub(super) enum Entry {
     Chart(PathBuf),
     /// A link to another folder. It may lead anywhere, back to where it stands, too.
     Link(PathBuf),
+    /// A path whose metadata cannot be read, usually a dangling symbolic link.
+    Unreachable {
+        path: PathBuf,
+        error: io::Error,
+        /// Whether the path has the name of a YAML or JSON file.
+        is_manifest: bool,
+    },
     /// A folder that cannot be read.
     Closed(PathBuf, io::Error),
 }
@@ -32,20 +42,27 @@ pub(super) enum TooFar {
     Deep(PathBuf),
 }
 
-/// All that is below the folder. Hidden names are passed over, and links to folders are not followed.
-pub(super) fn walk(folder: &Path) -> Result<Vec<Entry>, TooFar> {
-    let mut walk = Walk { found: Vec::new(), left: MAX_ENTRIES };
+/// Lists a directory recursively. Skips hidden and excluded paths, and does not follow links to directories.
+pub(super) fn walk(folder: &Path, exclude: &[Pattern]) -> Result<Vec<Entry>, TooFar> {
+    let mut walk = Walk { found: Vec::new(), left: MAX_ENTRIES, exclude };
     walk.folder(folder, MAX_LEVELS)?;
     Ok(walk.found)
 }
 
-struct Walk {
+struct Walk<'p> {
+    exclude: &'p [Pattern],
     found: Vec<Entry>,
     /// How many may still be looked at.
     left: usize,
 }
 
-impl Walk {
+impl Walk<'_> {
+    /// A directory is matched with a trailing slash, so `*/docs/*` excludes it without listing its contents.
+    fn is_excluded(&self, path: &Path) -> bool {
+        let name = || format!("{}{}", path.display(), if path.is_dir() { "/" } else { "" });
+        self.exclude.iter().any(|pattern| pattern.fits(&name()))
+    }
+
     fn folder(&mut self, folder: &Path, levels: usize) -> Result<(), TooFar> {
         let levels = levels.checked_sub(1).ok_or_else(|| TooFar::Deep(folder.to_owned()))?;
         let entries = match fs::read_dir(folder) {
@@ -56,9 +73,18 @@ impl Walk {
             }
         };
         let mut inside = Vec::new();
-        for entry in entries.flatten() {
-            self.left = self.left.checked_sub(1).ok_or(TooFar::Wide)?;
-            inside.push(entry.path());
+        for entry in entries {
+            match entry.map(|entry| entry.path()) {
+                Ok(path) if self.is_excluded(&path) => {}
+                Ok(path) => {
+                    self.left = self.left.checked_sub(1).ok_or(TooFar::Wide)?;
+                    inside.push(path);
+                }
+                Err(error) => {
+                    self.found.push(Entry::Closed(folder.to_owned(), error));
+                    return Ok(());
+                }
+            }
         }
         inside.sort();
         if inside.iter().any(|path| path.ends_with("Chart.yaml")) {
@@ -67,12 +93,18 @@ impl Walk {
         }
         for path in inside.into_iter().filter(|path| !is_hidden(path)) {
             // Of what a link leads to: a mounted ConfigMap has its files behind links.
-            let Ok(metadata) = fs::metadata(&path) else { continue };
+            let metadata = match fs::metadata(&path) {
+                Ok(metadata) => metadata,
+                Err(error) => {
+                    self.found.push(Entry::Unreachable { is_manifest: has_manifest_name(&path), path, error });
+                    continue;
+                }
+            };
             if metadata.is_dir() && path.is_symlink() {
                 self.found.push(Entry::Link(path));
             } else if metadata.is_dir() {
                 self.folder(&path, levels)?;
-            } else if metadata.is_file() && has_ending(&path) {
+            } else if metadata.is_file() && has_manifest_name(&path) {
                 self.found.push(Entry::File(path, metadata.len()));
             }
         }
@@ -84,9 +116,10 @@ fn is_hidden(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'))
 }
 
-fn has_ending(path: &Path) -> bool {
+fn has_manifest_name(path: &Path) -> bool {
     let ending = path.extension().map(|ending| ending.to_string_lossy().to_lowercase());
     ending.is_some_and(|ending| matches!(ending.as_str(), "yaml" | "yml" | "json"))
+        || kustomize::FILE_NAMES.iter().any(|name| path.ends_with(name))
 }
 
 #[cfg(test)]
@@ -100,10 +133,10 @@ mod tests {
         fs::create_dir_all(nested(MAX_LEVELS)).expect("there is room");
         fs::write(nested(MAX_LEVELS).join("a.yaml"), "").expect("there is room");
         assert!(
-            matches!(&walk(home.path()).expect("it is near")[..], [Entry::File(path, 0)] if path.ends_with("a.yaml"))
+            matches!(&walk(home.path(), &[]).expect("it is near")[..], [Entry::File(path, 0)] if path.ends_with("a.yaml"))
         );
         fs::create_dir_all(nested(MAX_LEVELS + 1)).expect("there is room");
-        assert_eq!(walk(home.path()).expect_err("it is far"), TooFar::Deep(nested(MAX_LEVELS + 1)));
+        assert_eq!(walk(home.path(), &[]).expect_err("it is far"), TooFar::Deep(nested(MAX_LEVELS + 1)));
     }
 
     #[test]
@@ -112,7 +145,7 @@ mod tests {
         for name in ["a", "b", "c"] {
             fs::write(home.path().join(name), "").expect("there is room");
         }
-        let with = |left| Walk { found: Vec::new(), left }.folder(home.path(), MAX_LEVELS);
+        let with = |left| Walk { found: Vec::new(), left, exclude: &[] }.folder(home.path(), MAX_LEVELS);
         assert_eq!((with(3), with(2)), (Ok(()), Err(TooFar::Wide)));
     }
 
@@ -122,6 +155,6 @@ mod tests {
         let home = tempfile::tempdir().expect("there is room");
         std::os::unix::fs::symlink(home.path(), home.path().join("back")).expect("links work");
         std::os::unix::fs::symlink("/dev/zero", home.path().join("endless.yaml")).expect("links work");
-        assert!(matches!(&walk(home.path()).expect("it ends")[..], [Entry::Link(path)] if path.ends_with("back")));
+        assert!(matches!(&walk(home.path(), &[]).expect("it ends")[..], [Entry::Link(path)] if path.ends_with("back")));
     }
 }

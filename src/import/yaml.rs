@@ -1,9 +1,10 @@
 //! YAML, and JSON as the part of YAML that it is, to trees: anchors copied, merge keys filled in, and what no import
 //! reads left out while reading, because a dump of a large cluster is mostly that.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
-use granit_parser::{Event, Options, Parser, ScalarStyle, ScanError, options};
+use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, options};
 
 use super::node::{Node, Value};
 
@@ -11,6 +12,15 @@ use super::node::{Node, Value};
 pub const MAX_DEPTH: usize = 100;
 /// Most values that aliases of one file may copy: a real file copies a few hundred.
 pub const MAX_COPIED: usize = 1_000_000;
+/// Bytes of memory that aliases may copy for each byte of text (estimate). A ratio also bounds the total over many
+/// small files.
+const COPIED_BYTES_PER_BYTE: usize = 200;
+/// Bytes that aliases may copy however short the text is (estimate).
+const MIN_COPIED_BYTES: usize = 256 << 10;
+/// Bytes that aliases may copy however long the text is (estimate).
+const MAX_COPIED_BYTES: usize = 128 << 20;
+/// Bytes that may be parsed again to skip comments that have no space before them: a few seconds of work (estimate).
+const MAX_REPARSED_BYTES: usize = 128 << 20;
 
 /// Most values of one list or table, objects in a list aside: a real one has some hundreds.
 pub const MAX_WIDTH: usize = 100_000;
@@ -41,7 +51,7 @@ pub(super) enum Fault {
     Syntax { message: String, at: usize },
     /// It has `{{ }}` where values stand: a template that nobody has rendered.
     Template { at: usize },
-    /// Its aliases copy more than [`MAX_COPIED`] values.
+    /// Its aliases exceed the [`CopyBudget`].
     Copies { at: usize },
     /// One of its lists or tables has more than [`MAX_WIDTH`] values.
     Width { at: usize },
@@ -49,44 +59,81 @@ pub(super) enum Fault {
     Documents { at: usize },
 }
 
-/// A key that stands twice in one table; the later value holds, as with kubectl.
+impl Fault {
+    /// The byte offset of the fault in the parsed text.
+    pub(super) const fn offset(&self) -> usize {
+        let (Fault::Syntax { at, .. }
+        | Fault::Template { at }
+        | Fault::Copies { at }
+        | Fault::Width { at }
+        | Fault::Documents { at }) = self;
+        *at
+    }
+}
+
+/// A key that occurs twice in one mapping. The last value is used, as kubectl does.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Twice {
-    pub(super) key: String,
-    /// Where it stands again.
+pub(super) struct DuplicateKey {
+    /// `None` if the key may be a secret: in `{password:hunter2}`, the missing space makes the value part of the key.
+    pub(super) key: Option<String>,
+    /// The line of the second occurrence.
     pub(super) line: u32,
 }
 
-/// The documents of a text whose first line has this number.
-pub(super) fn documents(text: &str, first_line: u32, twice: &mut Vec<Twice>) -> Result<Vec<Node>, Fault> {
+/// Parses the documents of a text whose first line has the number `first_line`.
+pub(super) fn documents(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) -> Result<Vec<Node>, Fault> {
+    let (mut text, known) = (Cow::Borrowed(text), twice.len());
+    let mut retries = MAX_REPARSED_BYTES / text.len().max(1);
+    // Kubernetes accepts a comment directly after a quote or bracket, which YAML 1.2 forbids. Only the parser can tell
+    // such a comment from a `#` inside a string, so each one costs a retry.
+    loop {
+        let error = match build(&text, first_line, twice)? {
+            Ok(documents) => return Ok(documents),
+            Err(error) => error,
+        };
+        let at = error.marker().byte_offset().unwrap_or_default();
+        let is_comment = text.get(at..).is_some_and(|rest| rest.starts_with('#'));
+        if !(matches!(error.kind(), ErrorKind::CommentNotSeparated) && is_comment && retries > 0) {
+            return Err(Fault::Syntax { message: error.info(), at });
+        }
+        // Overwriting the comment keeps all offsets valid.
+        let length = text[at..].find(['\n', '\r']).unwrap_or(text.len() - at);
+        text.to_mut().replace_range(at..at + length, &" ".repeat(length));
+        twice.truncate(known);
+        retries -= 1;
+    }
+}
+
+/// Runs the parser once. The outer error is from the builder, and the inner one from the parser.
+fn build(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) -> Result<Result<Vec<Node>, ScanError>, Fault> {
     let mut builder = Builder::new(first_line, twice);
+    builder.budget.bytes = text.len().saturating_mul(COPIED_BYTES_PER_BYTE).clamp(MIN_COPIED_BYTES, MAX_COPIED_BYTES);
     for event in Parser::new_from_str_with_options(text, limits()) {
-        let (event, span) = event.map_err(|error| fault(&error))?;
+        let (event, span) = match event {
+            Ok(event) => event,
+            Err(error) => return Ok(Err(error)),
+        };
         let at = span.start.byte_offset().unwrap_or_default();
         builder.take(&event, u32::try_from(span.start.line()).unwrap_or(u32::MAX), at)?;
         if builder.done.len() > MAX_DOCUMENTS {
             return Err(Fault::Documents { at });
         }
     }
-    Ok(builder.done)
+    Ok(Ok(builder.done))
 }
 
 fn limits() -> Options {
     options! { emit_comments: false, flow_nesting_limit: MAX_DEPTH, block_nesting_limit: MAX_DEPTH }
 }
 
-fn fault(error: &ScanError) -> Fault {
-    Fault::Syntax { message: error.info(), at: error.marker().byte_offset().unwrap_or_default() }
-}
-
 /// Trees out of what a parser meets, one thing after another.
 pub(super) struct Builder<'t> {
     first_line: u32,
-    twice: &'t mut Vec<Twice>,
+    twice: &'t mut Vec<DuplicateKey>,
     open: Vec<Open>,
     done: Vec<Node>,
     anchors: BTreeMap<usize, Node>,
-    copied: usize,
+    budget: CopyBudget,
     /// Collections open within one that is left out.
     skipping: usize,
 }
@@ -108,9 +155,17 @@ enum Key {
 }
 
 impl<'t> Builder<'t> {
-    pub(super) fn new(first_line: u32, twice: &'t mut Vec<Twice>) -> Builder<'t> {
+    pub(super) fn new(first_line: u32, twice: &'t mut Vec<DuplicateKey>) -> Builder<'t> {
         let (open, done, anchors) = (Vec::new(), Vec::new(), BTreeMap::new());
-        Builder { first_line, twice, open, done, anchors, copied: 0, skipping: 0 }
+        Builder {
+            first_line,
+            twice,
+            open,
+            done,
+            anchors,
+            budget: CopyBudget { values: MAX_COPIED, bytes: 0 },
+            skipping: 0,
+        }
     }
 
     fn take(&mut self, event: &Event<'_>, line: u32, at: usize) -> Result<(), Fault> {
@@ -127,10 +182,14 @@ impl<'t> Builder<'t> {
             Event::Alias { anchor_id, .. } if self.skipping == 0 => {
                 // What was left out has no copy, and stays left out.
                 let value = match self.anchors.get(anchor_id) {
-                    Some(node) => copy(node, &mut self.copied).ok_or(Fault::Copies { at })?.value,
+                    Some(node) => self.budget.copy(node).ok_or(Fault::Copies { at })?.value,
                     None => Value::Map(Vec::new()),
                 };
-                self.place(Node { line, value });
+                match value {
+                    // Through `scalar`, because an alias can also be a key.
+                    Value::Scalar { text, quoted } => return self.scalar(&text, quoted, (line, 0), at),
+                    Value::List(_) | Value::Map(_) => self.place(Node { line, value }),
+                }
                 Ok(())
             }
             _ => Ok(()),
@@ -168,6 +227,9 @@ impl<'t> Builder<'t> {
         }
         if let Some(Open { key: Some(key @ Key::Next), .. }) = self.open.last_mut() {
             *key = Key::Given(text.into());
+            if anchor > 0 {
+                self.keep(anchor, &Node { line, value: Value::Scalar { text: text.into(), quoted } }, at)?;
+            }
             return Ok(());
         }
         let kept = if text.len() > KEPT_TEXT { "" } else { text };
@@ -234,7 +296,7 @@ impl<'t> Builder<'t> {
     /// Keeps a value for aliases.
     fn keep(&mut self, anchor: usize, node: &Node, at: usize) -> Result<(), Fault> {
         if anchor > 0 {
-            let copied = copy(node, &mut self.copied).ok_or(Fault::Copies { at })?;
+            let copied = self.budget.copy(node).ok_or(Fault::Copies { at })?;
             self.anchors.insert(anchor, copied);
         }
         Ok(())
@@ -265,7 +327,8 @@ impl<'t> Builder<'t> {
             };
             match first {
                 Some(first) => {
-                    self.twice.push(Twice { key: key.to_string(), line: node.line });
+                    let is_field = !node.is_null() && !key.contains([':', '=']);
+                    self.twice.push(DuplicateKey { key: is_field.then(|| key.to_string()), line: node.line });
                     kept[first].1 = node;
                 }
                 None => {
@@ -276,10 +339,9 @@ impl<'t> Builder<'t> {
                 }
             }
         }
-        for (key, node) in merged {
-            if !kept.iter().any(|(name, _)| *name == key) {
-                kept.push((key, node));
-            }
+        if !merged.is_empty() {
+            let mut present: BTreeSet<Box<str>> = kept.iter().map(|(key, _)| key.clone()).collect();
+            kept.extend(merged.into_iter().filter(|(key, _)| present.insert(key.clone())));
         }
         kept
     }
@@ -289,21 +351,32 @@ fn is_implicit(style: ScalarStyle) -> bool {
     matches!(style, ScalarStyle::Plain { implicit: true, .. })
 }
 
-/// A copy of a value, if as much may still be copied.
-fn copy(node: &Node, copied: &mut usize) -> Option<Node> {
-    *copied += 1;
-    if *copied > MAX_COPIED {
-        return None;
+/// How much anchors and aliases may still copy.
+struct CopyBudget {
+    values: usize,
+    bytes: usize,
+}
+
+impl CopyBudget {
+    /// Copies a tree, or returns `None` if it exceeds the remaining budget.
+    fn copy(&mut self, node: &Node) -> Option<Node> {
+        self.values = self.values.checked_sub(1)?;
+        self.bytes = self.bytes.checked_sub(size_of::<Node>())?;
+        let value = match &node.value {
+            Value::Scalar { text, quoted } => Value::Scalar { text: self.copy_text(text)?, quoted: *quoted },
+            Value::List(items) => Value::List(items.iter().map(|item| self.copy(item)).collect::<Option<_>>()?),
+            Value::Map(entries) => {
+                let entry = |(key, node): &(Box<str>, Node)| Some((self.copy_text(key)?, self.copy(node)?));
+                Value::Map(entries.iter().map(entry).collect::<Option<_>>()?)
+            }
+        };
+        Some(Node { line: node.line, value })
     }
-    let value = match &node.value {
-        Value::Scalar { text, quoted } => Value::Scalar { text: text.clone(), quoted: *quoted },
-        Value::List(items) => Value::List(items.iter().map(|item| copy(item, copied)).collect::<Option<_>>()?),
-        Value::Map(entries) => {
-            let one = |(key, node): &(Box<str>, Node)| Some((key.clone(), copy(node, copied)?));
-            Value::Map(entries.iter().map(one).collect::<Option<_>>()?)
-        }
-    };
-    Some(Node { line: node.line, value })
+
+    fn copy_text(&mut self, text: &str) -> Option<Box<str>> {
+        self.bytes = self.bytes.checked_sub(text.len())?;
+        Some(text.into())
+    }
 }
 
 #[cfg(test)]
@@ -332,7 +405,7 @@ mod tests {
         let mut twice = Vec::new();
         let all = documents("a: 1\nb: 2\na: 3\n", 10, &mut twice).expect("it is YAML");
         assert_eq!(text(&all[0], "a"), Some("3"));
-        assert_eq!(twice, [Twice { key: "a".to_owned(), line: 12 }]);
+        assert_eq!(twice, [DuplicateKey { key: Some("a".to_owned()), line: 12 }]);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! A command line that a shell reads back as the same words, broken into short lines.
 
 use super::safe::{columns, escaped};
+use crate::config::escape::shell_word;
 
 /// Longest piece of a word on one line; with quotes, margin and backslash it stays below 80 columns.
 const PIECE: usize = 64;
@@ -42,12 +43,12 @@ fn pieces(word: &str) -> Vec<String> {
     let mut piece = String::new();
     for c in safe.chars() {
         if columns(&piece) + 2 > PIECE {
-            pieces.push(quoted(&std::mem::take(&mut piece)));
+            pieces.push(shell_word(&std::mem::take(&mut piece)));
         }
         // A quote takes four columns once quoted: it gets a piece of its own.
         if c == '\'' {
             if !piece.is_empty() {
-                pieces.push(quoted(&std::mem::take(&mut piece)));
+                pieces.push(shell_word(&std::mem::take(&mut piece)));
             }
             pieces.push("\\'".to_owned());
             continue;
@@ -55,15 +56,9 @@ fn pieces(word: &str) -> Vec<String> {
         piece.push(c);
     }
     if !piece.is_empty() || pieces.is_empty() {
-        pieces.push(quoted(&piece));
+        pieces.push(shell_word(&piece));
     }
     pieces
-}
-
-/// The text, which holds no single quote, in single quotes unless it is plain.
-fn quoted(text: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '/' | ',' | ':' | '=' | '+' | '@');
-    if !text.is_empty() && text.chars().all(plain) { text.to_owned() } else { format!("'{text}'") }
 }
 
 #[cfg(test)]

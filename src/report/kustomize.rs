@@ -9,8 +9,9 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use crate::base::Version;
+use crate::config::escaped;
 use crate::config::quantity::span;
-use crate::import::Workload;
+use crate::import::{PATCH_HEADER, Workload};
 use crate::prove::advise::{Advice, Needed};
 
 /// The label that tells machines apart.
@@ -56,13 +57,14 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
 
 /// JSON is YAML, and needs no rule about which text must stand in quotes.
 fn text(value: &Value) -> String {
-    format!("{value:#}\n")
+    super::json::render(value)
 }
 
 fn component(patches: &[(String, String)], budgets: &[(String, String)], by_hand: &[&Needed]) -> String {
-    let mut text = String::from("# Add this folder to `components` in your kustomization.yaml.\n");
+    let mut text = format!("{PATCH_HEADER}\n");
     for change in by_hand {
-        let _ = writeln!(text, "# Apply manually: {} = {} ({})", change.path, change.value, change.about);
+        let comment = format!("Apply manually: {} = {} ({})", change.path, change.value, change.about);
+        let _ = writeln!(text, "# {}", escaped(&comment));
     }
     let names = |files: &[(String, String)]| files.iter().map(|(name, _)| name.clone()).collect::<Vec<String>>();
     let patches: Vec<Value> = names(patches).into_iter().map(|name| json!({ "path": name })).collect();

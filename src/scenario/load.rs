@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 use super::lower::{self, Lowered};
-use super::{Limits, Own, foreign, presets, strategy};
+use super::{Limits, Own, foreign, presets, strategy, unrelated};
 use crate::config::{
     Diagnostics, Key, Override, Place, Problem, Record, Severity, SourceId, Sources, Table, Value, ValueKind, mistakes,
     parse as parse_text, records, render, render_wrapped,
@@ -117,12 +117,16 @@ impl Refused {
         records(&self.sources, &self.problems)
     }
 
+    fn new(sources: Sources, problems: Diagnostics) -> Refused {
+        Refused { problems: unrelated::not_a_scenario(&sources).unwrap_or(problems), sources }
+    }
+
     /// What a file comes to that has errors: each mistake once, and no doubts, which may come of the mistakes.
     fn of(sources: Sources, problems: Diagnostics, root: &Table) -> Refused {
         problems.drop_followers(root);
         problems.retain(|problem| problem.severity == Severity::Error);
         problems.reword(foreign::answer);
-        Refused { sources, problems }
+        Refused::new(sources, problems)
     }
 }
 
@@ -145,7 +149,7 @@ fn page(sources: &Sources, problems: &Diagnostics, for_terminal: bool) -> String
 /// With everything that is wrong.
 pub fn load(path: &Path, overrides: &[String], strategy: Option<&str>) -> Result<Scenario, Refused> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-    let Some(id) = sources.read(path, &problems) else { return Err(Refused { sources, problems }) };
+    let Some(id) = sources.read(path, &problems) else { return Err(Refused::new(sources, problems)) };
     let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default().to_owned();
     read(sources, problems, (id, &stem), (overrides, strategy), &Own::default())
 }
@@ -171,7 +175,7 @@ pub fn parse_bytes(
 ) -> Result<Scenario, Refused> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add_bytes(name.to_owned(), bytes, &problems);
-    let Some(id) = id else { return Err(Refused { sources, problems }) };
+    let Some(id) = id else { return Err(Refused::new(sources, problems)) };
     read(sources, problems, (id, name.trim_matches(['<', '>'])), (overrides, strategy), &Own::default())
 }
 

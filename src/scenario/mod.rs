@@ -41,6 +41,7 @@ mod strategy;
 mod tests;
 mod traffic;
 mod traffic_records;
+mod unrelated;
 mod webhook;
 
 pub use beside::Beside;

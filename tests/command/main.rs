@@ -9,6 +9,7 @@ mod common;
 mod bad_inputs;
 mod baseline;
 mod cli;
+mod damaged_input;
 mod everyday;
 mod formats;
 mod guide;

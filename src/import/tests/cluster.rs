@@ -140,15 +140,15 @@ fn what_the_command_line_asks_for_goes_before_what_the_files_point_at() {
 }
 
 #[test]
-fn of_several_clusters_one_is_taken_and_that_is_said() {
+fn several_cluster_definitions_are_refused() {
     let one = |name: &str| {
         format!(
             "---\napiVersion: eksctl.io/v1alpha5\nkind: ClusterConfig\nmetadata: {{name: {name}}}\nnodeGroups: [{{name: {name}}}]\n"
         )
     };
-    let found = imported(&(one("a") + &one("b")));
-    assert_eq!(of(&found, "[[node_pool]]", &["name"]), ["\"a\""]);
-    assert!(found.messages.iter().any(|message| message.text.contains("2 clusters are defined in the input")));
+    let files = Files::of_text("all.yaml", &(one("a") + &one("b"))).expect("valid YAML");
+    let error = import(&files, &Options::default()).expect_err("the cluster is ambiguous").to_string();
+    assert!(error.starts_with("all.yaml:7: error") && error.contains("the first is at all.yaml:2"), "{error}");
 }
 
 #[test]

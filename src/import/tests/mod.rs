@@ -2,6 +2,7 @@
 
 mod apps;
 mod cluster;
+mod damage;
 mod forms;
 mod users;
 

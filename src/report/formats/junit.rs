@@ -7,6 +7,7 @@ use crate::observe::laws;
 use crate::prove::Proof;
 use crate::report::figures::timed;
 use crate::report::hints::hints;
+use crate::report::safe::escaped;
 use crate::sim::Outcome;
 use crate::sim::outcome::Reason;
 
@@ -26,8 +27,8 @@ fn render(found: Found<'_>, origin: Origin<'_>) -> Option<String> {
     };
     let mut suite = TestSuite::new(name.as_str());
     suite.add_test_cases(cases);
-    suite.add_property(("scenario", origin.path));
-    suite.add_property(("reproduce", origin.command));
+    suite.add_property(("scenario", &*escaped(origin.path)));
+    suite.add_property(("reproduce", &*escaped(origin.command)));
     let mut report = Report::new("rollproof");
     report.add_test_suite(suite);
     report.to_string().ok()

@@ -1,0 +1,207 @@
+//! Finds objects that are valid YAML but truncated or misidentified. Ignoring one could hide the object that blocks an
+//! upgrade, so each is an error.
+
+use std::collections::BTreeSet;
+
+use super::kinds::Kind;
+use super::kustomize::Role;
+use super::message::{Message, code};
+use super::node::{At, Value};
+use super::objects::{Flattened, Object, makes_pods};
+use super::read::Files;
+use super::sniff::is_truncated_header;
+use super::{unrendered, values};
+
+/// Built-in kinds that affect an upgrade, each with its current `apiVersion`.
+const CORE_KINDS: [(&str, &str); 11] = [
+    ("Deployment", "apps/v1"),
+    ("StatefulSet", "apps/v1"),
+    ("DaemonSet", "apps/v1"),
+    ("ReplicaSet", "apps/v1"),
+    ("Job", "batch/v1"),
+    ("Pod", "v1"),
+    ("Service", "v1"),
+    ("Node", "v1"),
+    ("Ingress", "networking.k8s.io/v1"),
+    ("PodDisruptionBudget", "policy/v1"),
+    ("HorizontalPodAutoscaler", "autoscaling/v2"),
+];
+
+/// The kinds of the API groups `apps` and `policy` that are not in [`CORE_KINDS`].
+const MINOR_KINDS: [&str; 3] = ["ControllerRevision", "PodSecurityPolicy", "Eviction"];
+
+const RESTORE_HELP: &str = "add the missing field, or restore the file if it is truncated";
+
+/// Reports the documents of one file that have a missing or wrong `apiVersion`, `kind` or name.
+pub(super) fn check_headers(file: &Flattened<'_>, files: &Files) -> Vec<Message> {
+    let has_objects = !file.objects.is_empty();
+    let fragments = file.fragments.iter().filter_map(|at| {
+        let text = fragment_problem(*at, has_objects)?;
+        let help = "every object needs `apiVersion`, `kind` and `metadata` once, spelled in this case; check for a \
+                    truncated file or a misplaced `---`";
+        Some(Message::error(code::DAMAGED, files.place(*at), text).help(help))
+    });
+    let objects = file.objects.iter().filter_map(|object| {
+        let place = || files.place(object.at);
+        if is_nameless(object) {
+            let text = format!("this `{}` object has no `metadata.name`", object.word);
+            return Some(Message::error(code::DAMAGED, place(), text).help(RESTORE_HELP));
+        }
+        let help = kind_correction(object)?;
+        let text = format!("Kubernetes has no kind `{}` in `{}`", object.word, object.api);
+        Some(Message::error(code::DAMAGED, place(), text).help(help))
+    });
+    fragments.chain(objects).collect()
+}
+
+/// Describes a document that is not an object, if it is evidently the remainder of one.
+fn fragment_problem(at: At<'_>, file_has_objects: bool) -> Option<&'static str> {
+    if let Some(text) = at.text() {
+        let is_header = is_truncated_header(text) || text.contains("apiVersion");
+        return is_header.then_some("this document is plain text, not a Kubernetes object");
+    }
+    let has = |wanted: &str| at.entries().any(|(key, _)| key.eq_ignore_ascii_case(wanted));
+    let has_body = has("metadata") || has("spec") || has("items");
+    let is_alone = at.entries().count() == 1;
+    // Other tools use these keys too, as in Grafana's `apiVersion: 1` and Drone's `kind: pipeline`.
+    let has_api = at.node.child("apiVersion").is_some_and(|api| !api.text().is_some_and(starts_with_digit));
+    let has_kind = at.node.child("kind").is_some_and(|kind| !kind.text().is_some_and(starts_with_lowercase));
+    if has_api && (has_body || is_alone || has("kind")) {
+        let lacks_kind = at.key("kind").is_none();
+        Some(if lacks_kind { "this object has no `kind`" } else { "this object has an invalid `apiVersion` or `kind`" })
+    } else if has_kind && (has_body || is_alone || has("apiVersion")) {
+        Some("this object has no `apiVersion`")
+    } else {
+        let is_part = |(key, _): (&str, At<'_>)| key == "metadata" || values::is_checked_field(key);
+        let is_headless = at.get("metadata.name").is_some() && has("spec");
+        (is_headless || file_has_objects && at.entries().any(is_part))
+            .then_some("this document has fields of a Kubernetes object, but no `apiVersion` or `kind`")
+    }
+}
+
+fn starts_with_digit(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_digit())
+}
+
+fn starts_with_lowercase(text: &str) -> bool {
+    text.starts_with(char::is_lowercase)
+}
+
+/// Whether an object lacks a name that it needs. Configuration files such as a kubeconfig have none.
+fn is_nameless(object: &Object<'_>) -> bool {
+    if !object.name.is_empty() || object.at.get("metadata.generateName").is_some() {
+        return false;
+    }
+    let is_built_in = CORE_KINDS.iter().any(|(_, api)| group(api) == object.group());
+    let only_header = object.at.entries().all(|(key, _)| matches!(key, "apiVersion" | "kind" | "metadata" | "items"));
+    is_built_in && (only_header || CORE_KINDS.iter().any(|(kind, _)| *kind == object.word))
+}
+
+fn group(api: &str) -> &str {
+    api.rsplit_once('/').map_or("", |(group, _)| group)
+}
+
+/// Suggests a fix if the API server would not recognize the combination of `apiVersion` and `kind`.
+fn kind_correction(object: &Object<'_>) -> Option<String> {
+    let meant = CORE_KINDS.into_iter().find(|(kind, _)| kind.eq_ignore_ascii_case(object.word));
+    let Some((kind, api)) = meant else {
+        let is_unknown = matches!(object.group(), "apps" | "policy") && !MINOR_KINDS.contains(&object.word);
+        return is_unknown.then(|| "check the spelling of `kind`".to_owned());
+    };
+    // The group of a custom resource always contains a dot, and it may reuse a name such as `Service`.
+    let is_custom = object.group().contains('.') && object.group() != group(api);
+    if is_custom || object.kind == Kind::of(group(api), kind) {
+        return None;
+    }
+    Some(format!("did you mean `{kind}` with `apiVersion: {api}`? Both are case-sensitive"))
+}
+
+/// Removes incomplete objects. One that is evidently a kustomize patch gets a warning, and any other an error.
+///
+/// Objects with the same [`Object::identity`] must be adjacent.
+pub(super) fn remove_incomplete(objects: &mut Vec<Object<'_>>, files: &Files) -> Vec<Message> {
+    let (mut kept, mut messages, mut patch_files) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for copies in objects.chunk_by(|a, b| a.identity() == b.identity()) {
+        let base = copies.iter().find(|object| missing_field(object, files).is_none() && !is_partial(object));
+        for object in copies {
+            let missing = missing_field(object, files);
+            let has_base = base.is_some_and(|base| base.at.file != object.at.file);
+            let may_be_patch = match files.role(object.at) {
+                Role::Overlaid { is_resource, .. } => !is_resource,
+                Role::Standalone | Role::Patch | Role::Advice => has_base,
+            };
+            if may_be_patch && (missing.is_some() || has_base && is_partial(object)) {
+                if patch_files.insert(object.at.file) {
+                    messages.push(unrendered::patch(&files.place(object.at)));
+                }
+            } else if let Some(field) = missing {
+                let text = format!("{} is incomplete: it has no {field}", object.title());
+                let help = format!("{RESTORE_HELP}; if it is a kustomize patch, build the kustomization first");
+                messages.push(Message::error(code::DAMAGED, files.place(object.at), text).help(help));
+            } else {
+                kept.push(*object);
+            }
+        }
+    }
+    *objects = kept;
+    messages
+}
+
+/// The first field that the object lacks although it has no effect without it.
+fn missing_field(object: &Object<'_>, files: &Files) -> Option<&'static str> {
+    let at = object.at;
+    // The API server accepted a live object, and kubectl prints `status` last.
+    let is_live = at.key("status").is_some_and(|status| status.entries().next().is_some());
+    let needs_spec = makes_pods(object.kind) || CORE_KINDS.iter().any(|(kind, _)| *kind == object.word);
+    if is_live || !needs_spec || matches!(object.kind, Kind::Node | Kind::Other | Kind::Idle) {
+        return None;
+    }
+    if at.key("spec").is_none() {
+        return Some("`spec`");
+    }
+    if object.kind == Kind::Budget {
+        return missing_budget_field(at);
+    }
+    // An Argo Rollout can take its pod template from a Deployment.
+    if !makes_pods(object.kind) || at.get("spec.workloadRef").is_some() {
+        return None;
+    }
+    let Some(last) = containers(object).last() else { return Some("containers") };
+    let ends_the_file = files.open_last_line(at) == Some(last_line(last));
+    (ends_the_file && last.key("image").is_none()).then_some("`image` in its last container")
+}
+
+fn missing_budget_field(at: At<'_>) -> Option<&'static str> {
+    let Some(selector) = at.get("spec.selector") else { return Some("`spec.selector`") };
+    let labels = selector.key("matchLabels").into_iter().flat_map(At::entries);
+    let has_no_terms = selector.entries().count() > 0 && selector.entries().all(|(_, value)| value.node.is_null());
+    if has_no_terms || labels.into_iter().any(|(_, value)| value.node.is_null()) {
+        return Some("value for a key in `spec.selector`");
+    }
+    let has_limit = at.get("spec.minAvailable").is_some() || at.get("spec.maxUnavailable").is_some();
+    (!has_limit).then_some("`spec.minAvailable` or `spec.maxUnavailable`")
+}
+
+fn containers<'a>(object: &Object<'a>) -> impl Iterator<Item = At<'a>> {
+    object.at.list(if object.kind == Kind::Pod { "spec.containers" } else { "spec.template.spec.containers" })
+}
+
+/// The line of the last value in a tree.
+fn last_line(at: At<'_>) -> u32 {
+    let last = match at.node.value {
+        Value::Scalar { .. } => None,
+        Value::List(_) => at.items().last(),
+        Value::Map(_) => at.entries().last().map(|(_, value)| value),
+    };
+    last.map_or(at.node.line, last_line)
+}
+
+/// Whether a workload or Service omits fields that a strategic merge patch typically leaves to its base.
+fn is_partial(object: &Object<'_>) -> bool {
+    let lacks_selector = object.at.get("spec.selector").is_none();
+    if !makes_pods(object.kind) {
+        return object.kind == Kind::Service && lacks_selector;
+    }
+    let lacks_labels = object.kind != Kind::Pod && object.at.get("spec.template.metadata.labels").is_none();
+    lacks_selector && lacks_labels || containers(object).any(|container| container.key("image").is_none())
+}

@@ -1,0 +1,152 @@
+//! The role that kustomizations give to the other input files. Kustomizations are not built: this module only
+//! prevents their patches and overlays from being mistaken for complete or conflicting objects.
+
+use std::collections::BTreeSet;
+use std::path::{Component, Path, PathBuf};
+
+use super::message::Message;
+use super::node::{At, Value};
+use super::unrendered;
+
+/// The first line of the kustomization that `advise --patch` writes.
+pub(crate) const PATCH_HEADER: &str = "# Add this folder to `components` in your kustomization.yaml.";
+/// [`PATCH_HEADER`] as version 0.1.0 wrote it.
+const FIRST_PATCH_HEADER: &str = "# Name this folder under `components` of your kustomization.";
+
+/// The file names that kustomize looks for in a directory.
+pub(super) const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+/// Fields that list files or directories with complete objects.
+const RESOURCE_FIELDS: [&str; 3] = ["resources", "bases", "components"];
+/// Fields that list patch files, either as a path or as a mapping with `path`.
+const PATCH_FIELDS: [&str; 3] = ["patches", "patchesStrategicMerge", "patchesJson6902"];
+
+/// One kustomization. Paths are normalized and relative to the working directory.
+#[derive(Clone, Debug)]
+pub(super) struct Kustomization {
+    file: PathBuf,
+    resources: Vec<PathBuf>,
+    patches: Vec<PathBuf>,
+    /// Whether it has no field that changes or generates objects.
+    only_lists_resources: bool,
+    /// Whether `advise --patch` wrote it.
+    is_advice: bool,
+    /// The warning to report if it needs a build.
+    warning: Message,
+}
+
+impl Kustomization {
+    /// Interprets a document as a kustomization, if it is one. `name` and `text` are those of its file.
+    pub(super) fn of(document: At<'_>, name: &str, text: &str) -> Option<Kustomization> {
+        let Value::Map(_) = document.node.value else { return None };
+        let file = normalized(Path::new(name));
+        let is_kustomization = match (document.text_at("apiVersion"), document.text_at("kind")) {
+            (Some(api), _) => api.starts_with("kustomize.config.k8s.io/"),
+            (None, Some(kind)) => matches!(kind, "Kustomization" | "Component"),
+            (None, None) => FILE_NAMES.iter().any(|known| file.ends_with(known)),
+        };
+        if !is_kustomization {
+            return None;
+        }
+        let folder = Path::new(name).parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let paths = |fields: &[&str]| {
+            let entries = fields.iter().flat_map(|field| document.list(field));
+            let paths = entries.filter_map(|entry| entry.text().or_else(|| entry.text_at("path")));
+            paths.map(|path| normalized(&folder.join(path))).collect()
+        };
+        let is_neutral = |key: &str| matches!(key, "apiVersion" | "kind" | "metadata" | "resources");
+        let line = document.node.line;
+        Some(Kustomization {
+            file,
+            resources: paths(&RESOURCE_FIELDS),
+            patches: paths(&PATCH_FIELDS),
+            only_lists_resources: document.entries().all(|(key, _)| is_neutral(key)),
+            is_advice: [PATCH_HEADER, FIRST_PATCH_HEADER].iter().any(|header| text.starts_with(header)),
+            warning: unrendered::kustomization(&format!("{name}:{line}"), &folder.display().to_string()),
+        })
+    }
+
+    fn folder(&self) -> &Path {
+        self.file.parent().unwrap_or(Path::new(""))
+    }
+
+    /// Whether a build would produce something other than the listed files, all of which were read.
+    fn needs_build(&self, read: &BTreeSet<&Path>) -> bool {
+        let is_local = |resource: &PathBuf| resource.starts_with(self.folder()) && read.contains(resource.as_path());
+        !(self.only_lists_resources && self.resources.iter().all(is_local))
+    }
+}
+
+/// What a file is to the kustomizations in the input.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// No unbuilt kustomization affects the file.
+    Standalone,
+    /// The file belongs to a directory whose objects an unbuilt kustomization may rename or change.
+    Overlaid {
+        /// The innermost such directory.
+        folder: PathBuf,
+        /// Whether a kustomization lists the file as a resource, so that it cannot be a patch.
+        is_resource: bool,
+    },
+    /// A kustomization lists the file as a patch.
+    Patch,
+    /// `advise --patch` wrote the file.
+    Advice,
+}
+
+/// The result of [`resolve`].
+pub(super) struct Resolved {
+    /// The role of each file, in the order of `names`.
+    pub(super) roles: Vec<Role>,
+    /// One warning for each kustomization that needs a build.
+    pub(super) warnings: Vec<Message>,
+}
+
+/// Assigns a role to each of the files in `names`.
+pub(super) fn resolve(kustomizations: &[Kustomization], names: &[String]) -> Resolved {
+    let files: Vec<PathBuf> = names.iter().map(|name| normalized(Path::new(name))).collect();
+    let read: BTreeSet<&Path> = files.iter().map(PathBuf::as_path).collect();
+    let [mut advice, mut patches, mut resources, mut folders] = [const { BTreeSet::<&Path>::new() }; 4];
+    let mut warnings = Vec::new();
+    for kustomization in kustomizations {
+        let listed = kustomization.resources.iter().map(PathBuf::as_path);
+        let own_patches = kustomization.patches.iter().map(PathBuf::as_path);
+        if kustomization.is_advice {
+            let own_files = listed.chain(own_patches).chain([kustomization.file.as_path()]);
+            advice.extend(own_files.filter(|file| file.parent() == Some(kustomization.folder())));
+            continue;
+        }
+        resources.extend(listed.clone());
+        if kustomization.needs_build(&read) {
+            patches.extend(own_patches);
+            folders.extend(listed.filter(|path| !read.contains(path)).chain([kustomization.folder()]));
+            warnings.push(kustomization.warning.clone());
+        }
+    }
+    let role = |file: &PathBuf| {
+        let is_resource = resources.contains(file.as_path());
+        match file.ancestors().find(|folder| folders.contains(folder)) {
+            _ if advice.contains(file.as_path()) && !is_resource => Role::Advice,
+            _ if patches.contains(file.as_path()) && !is_resource => Role::Patch,
+            Some(folder) => Role::Overlaid { folder: folder.to_owned(), is_resource },
+            None => Role::Standalone,
+        }
+    };
+    Resolved { roles: files.iter().map(role).collect(), warnings }
+}
+
+/// Removes `.` and resolves `..` without consulting the file system.
+fn normalized(path: &Path) -> PathBuf {
+    let mut result = PathBuf::new();
+    for component in path.components() {
+        match component {
+            Component::CurDir => {}
+            Component::ParentDir if result.file_name().is_some() => {
+                result.pop();
+            }
+            other => result.push(other),
+        }
+    }
+    result
+}

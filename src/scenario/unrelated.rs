@@ -1,0 +1,47 @@
+//! Recognizes files that are not scenarios at all. A mistaken argument such as `prod.env` may contain secrets, so its
+//! error must not quote any line.
+
+use crate::config::{Diagnostics, Place, Problem, SourceId, Sources, code};
+
+/// The top-level keys of a scenario that hold tables.
+const TABLES: [&str; 12] = [
+    "cluster",
+    "node_pool",
+    "app",
+    "budget",
+    "strategy",
+    "rollout",
+    "objective",
+    "limits",
+    "webhook",
+    "probe",
+    "fault",
+    "actor",
+];
+
+/// The only error to report if the first source has content but no scenario key.
+pub(super) fn not_a_scenario(sources: &Sources) -> Option<Diagnostics> {
+    let file = SourceId(0);
+    let mut lines = sources.text(file).lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    if lines.clone().next().is_none() || lines.any(has_scenario_key) {
+        return None;
+    }
+    let text = "the file is not a scenario: it has no `schema` key and no table such as `[cluster]`";
+    let help = "pass a scenario or Kubernetes manifests; `rollproof init` writes a scenario to start from";
+    let problems = Diagnostics::new();
+    problems.report(Problem::error(code::MISSING, text, Place::Whole(file)).help(help));
+    Some(problems)
+}
+
+/// Looks at the text rather than the parsed table, so that a scenario with syntax errors is still recognized.
+fn has_scenario_key(line: &str) -> bool {
+    const PADDING: [char; 4] = [' ', '\t', '"', '\''];
+    let start = line.trim_start_matches('[').trim_start_matches(PADDING);
+    let (key, rest) = start.split_at(start.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(start.len()));
+    let rest = rest.trim_start_matches(PADDING);
+    let value = rest.strip_prefix(['=', ':']).map(str::trim_start);
+    match key {
+        "schema" => value.is_some_and(|value| value.trim_start_matches(PADDING).starts_with(char::is_numeric)),
+        _ => TABLES.contains(&key) && (line.starts_with('[') || rest.starts_with('.')),
+    }
+}

@@ -1,0 +1,189 @@
+//! Damaged input never gives HOLDS, and commands neither overwrite nor leak the user's files.
+
+use std::fs;
+use std::path::Path;
+use std::process::Stdio;
+
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+use crate::common;
+
+/// A workload that survives an upgrade on its own.
+const APP: &str = r#"apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: web
+spec:
+  replicas: 3
+  selector:
+    matchLabels:
+      app: web
+  template:
+    metadata:
+      labels:
+        app: web
+    spec:
+      containers:
+      - name: web
+        image: nginx:1.27
+        readinessProbe:
+          httpGet: {path: /, port: 80}
+        lifecycle:
+          preStop:
+            exec:
+              command: [sleep, "20"]
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: web
+spec:
+  selector:
+    app: web
+  ports:
+  - port: 80
+"#;
+
+/// The only reason for REFUTED, so any damage that hides this object turns the verdict into HOLDS.
+const BLOCKING_PDB: &str = "apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: web
+spec:
+  maxUnavailable: 0
+  selector:
+    matchLabels:
+      app: web
+";
+
+const BLOCKING_PDB_JSON: &str = r#"{
+  "apiVersion": "policy/v1",
+  "kind": "PodDisruptionBudget",
+  "metadata": {"name": "web"},
+  "spec": {
+    "maxUnavailable": 0,
+    "selector": {"matchLabels": {"app": "web"}}
+  }
+}
+"#;
+
+const SEEDS: u64 = 240;
+
+struct Ended {
+    code: Option<i32>,
+    /// Standard output followed by standard error.
+    text: String,
+}
+
+fn rollproof(folder: &Path, words: &[&str]) -> Ended {
+    let output = common::rollproof().args(words).current_dir(folder).stdin(Stdio::null()).output().expect("it starts");
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    Ended { code: output.status.code(), text }
+}
+
+fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    for (name, text) in files {
+        fs::write(folder.path().join(name), text).expect("a writable directory");
+    }
+    folder
+}
+
+fn run(files: &[(&str, &str)]) -> Ended {
+    rollproof(folder(files).path(), &["run", ".", "--no-out"])
+}
+
+/// Damages the PodDisruptionBudget in a way that its text reveals.
+fn damage(pdb: &str, rng: &mut ChaCha8Rng) -> String {
+    let mut lines: Vec<String> = pdb.lines().map(|line| format!("{line}\n")).collect();
+    let line = rng.random_range(0..lines.len());
+    let relaxed = |text: &str| text.replace(": 0", ": 1");
+    match rng.random_range(0..4) {
+        // An empty file, or a cut inside the last label value, is indistinguishable from intact input.
+        0 => return pdb[..rng.random_range(1..=pdb.rfind("web").expect("the selector has a value"))].to_owned(),
+        1 => lines[line] = format!("\t{}", lines[line].trim_start()),
+        2 => lines.insert(if rng.random() { 0 } else { lines.len() }, format!("---\n{}---\n", relaxed(pdb))),
+        _ => {
+            let ours = lines[line..rng.random_range(line..lines.len()) + 1].concat();
+            let conflict = format!("<<<<<<< HEAD\n{ours}=======\n{}>>>>>>> main\n", relaxed(&ours));
+            lines.splice(line..line + ours.lines().count(), [conflict]);
+        }
+    }
+    lines.concat()
+}
+
+#[test]
+fn detectable_damage_to_a_refuted_manifest_set_never_holds() {
+    assert_eq!(run(&[("app.yaml", APP)]).code, Some(0), "without the PodDisruptionBudget the upgrade is safe");
+    assert_eq!(run(&[("app.yaml", APP), ("pdb.yaml", BLOCKING_PDB)]).code, Some(1));
+    for seed in 0..SEEDS {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let damaged = damage(if rng.random() { BLOCKING_PDB } else { BLOCKING_PDB_JSON }, &mut rng);
+        let ended = match rng.random() {
+            true => run(&[("app.yaml", APP), ("damaged.yaml", &damaged)]),
+            false => run(&[("damaged.yaml", &format!("{APP}---\n{damaged}"))]),
+        };
+        // A tab is harmless in JSON, and then the PodDisruptionBudget still refutes the upgrade.
+        let is_refused = ended.code == Some(2) && ended.text.contains("damaged.yaml:");
+        assert!(is_refused || ended.code == Some(1), "seed {seed}:\n{damaged}\n{}", ended.text);
+    }
+}
+
+#[test]
+fn an_unapplied_patch_directory_does_not_change_the_verdict() {
+    let files = folder(&[("app.yaml", &APP.replace("replicas: 3", "replicas: 1")), ("pdb.yaml", BLOCKING_PDB)]);
+    let advised = rollproof(files.path(), &["advise", ".", "--seeds", "1", "--patch", "fix"]);
+    assert!(files.path().join("fix/kustomization.yaml").exists(), "{}", advised.text);
+    let ended = rollproof(files.path(), &["run", ".", "--no-out"]);
+    assert!(ended.code == Some(1) && ended.text.contains("files skipped"), "{}", ended.text);
+}
+
+#[test]
+fn a_path_through_a_missing_directory_does_not_overwrite_a_file() {
+    let mine = ["mine.toml", "kustomization.yaml", "plan.toml"];
+    let files = folder(&[("app.yaml", APP), (mine[0], "mine"), (mine[1], "mine"), (mine[2], "mine")]);
+    for words in [
+        &["init", "new/../mine.toml"][..],
+        &["advise", "app.yaml", "--apply", "new/../mine.toml"],
+        &["advise", "app.yaml", "--patch", "new/.."],
+        &["lab", "start", "1", "new/.."],
+    ] {
+        let ended = rollproof(files.path(), words);
+        assert!(ended.code == Some(2) && ended.text.contains("already exists"), "{words:?}: {}", ended.text);
+    }
+    assert!(mine.iter().all(|name| fs::read(files.path().join(name)).is_ok_and(|bytes| bytes == b"mine")));
+    assert!(!files.path().join("new").exists());
+}
+
+#[test]
+fn a_file_that_is_not_a_scenario_is_never_quoted() {
+    let files = folder(&[("prod.env", "PASSWORD=hunter2\n"), ("a.tfvars", "name = \"a\"\ncluster = \"hunter2\"\n")]);
+    fs::write(files.path().join("latin1.env"), b"PASSWORD=hunter2\xe4\n").expect("a writable directory");
+    for file in ["prod.env", "a.tfvars", "latin1.env"] {
+        for words in [&["run", file, "--no-out"][..], &["check", file, "-o", "json"]] {
+            let Ended { code, text } = rollproof(files.path(), words);
+            assert!(code == Some(2) && text.contains("not a scenario") && !text.contains("hunter2"), "{text}");
+        }
+    }
+}
+
+#[test]
+#[cfg(unix)]
+fn control_characters_in_file_names_are_escaped_in_json_and_junit() {
+    let name = "a\u{9b}\u{202e}\nb.yaml";
+    let files = folder(&[(name, APP)]);
+    let json = rollproof(files.path(), &["import", name, "-o", "json"]).text;
+    assert_eq!(rollproof(files.path(), &["run", name, "--out", "out", "--write", "junit"]).code, Some(0));
+    let subdirectory = |path: &Path| {
+        let entries = fs::read_dir(path).expect("a directory").map(|entry| entry.expect("an entry").path());
+        entries.filter(|path| path.is_dir()).min().expect("a subdirectory")
+    };
+    let junit = fs::read_to_string(subdirectory(&subdirectory(&files.path().join("out"))).join("junit.xml"));
+    for text in [json, junit.expect("the report exists")] {
+        assert!(
+            text.contains("b.yaml") && !text.contains(['\u{9b}', '\u{202e}']) && !text.contains("\nb.yaml"),
+            "{text}"
+        );
+    }
+}
