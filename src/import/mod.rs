@@ -29,6 +29,7 @@ mod damage;
 mod doubts;
 mod duplicates;
 mod inner_form;
+mod inventory;
 mod json;
 mod kinds;
 mod kustomize;
