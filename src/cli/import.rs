@@ -2,6 +2,7 @@
 
 use rollproof::import::{self, GATHER, Imported, Options, Wanted};
 use rollproof::report::formats::reproduce;
+use rollproof::report::json;
 use rollproof::scenario;
 
 use super::args::{Args, Form, Import};
@@ -22,7 +23,7 @@ pub(crate) fn import(args: &Args, asked: &Import, terminal: &mut Terminal) -> Re
     terminal.note(&imported.summary());
     match args.output {
         Form::Text => terminal.print(&imported.scenario)?,
-        Form::Json => terminal.print(&format!("{:#}\n", imported.json()))?,
+        Form::Json => terminal.print(&json::render(&imported.json()))?,
     }
     // After the text, which its places speak of, and which somebody may want to mend.
     match scenario::parse("<imported>", &imported.scenario, &[], None) {
@@ -54,6 +55,8 @@ fn read(asked: &Import, terminal: &Terminal) -> Result<Imported, Failure> {
     };
     let options = Options { to: asked.to.clone(), strategy: asked.strategy.clone(), wanted };
     let unusable = |unusable: import::Unusable| Failure::Input(unusable.to_string());
-    let files = manifests::read(paths, &asked.sources, &bytes, terminal)?;
+    let mut input = manifests::input(paths, &asked.sources);
+    input.exclude.clone_from(&asked.exclude);
+    let files = manifests::read(&input, &bytes, terminal)?;
     import::import(&files, &options).map_err(unusable)
 }

@@ -9,15 +9,15 @@ use super::args::Sources;
 use super::exit::Failure;
 use super::terminal::Terminal;
 
-/// Reads all sources, and prints the ClusterRole for any kinds that the cluster denied.
-pub(crate) fn read(
-    paths: Vec<PathBuf>,
-    sources: &Sources,
-    mut stdin: &[u8],
-    terminal: &Terminal,
-) -> Result<Files, Failure> {
+/// The input that these arguments and options select.
+pub(crate) fn input(paths: Vec<PathBuf>, sources: &Sources) -> Input {
     let mut input = Input::default();
     (input.paths, input.context, input.render) = (paths, sources.context.clone(), sources.render);
+    input
+}
+
+/// Reads all sources, and prints the ClusterRole for any kinds that the cluster denied.
+pub(crate) fn read(input: &Input, mut stdin: &[u8], terminal: &Terminal) -> Result<Files, Failure> {
     if input.render && !input.has_renderable_path() {
         terminal.note("note: --render has no effect, because no argument is a kustomization or a Helm chart");
     }

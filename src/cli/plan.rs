@@ -94,8 +94,8 @@ impl Source {
             (Failure::Input(text), Some(file)) => Failure::Input(format!("{text}\n  help: did you mean `{file}`?")),
             (failure, _) => failure,
         };
-        let files =
-            manifests::read(paths(plan).cloned().collect(), &plan.sources, stdin, terminal).map_err(with_hint)?;
+        let input = manifests::input(paths(plan).cloned().collect(), &plan.sources);
+        let files = manifests::read(&input, stdin, terminal).map_err(with_hint)?;
         let imported = import(&files, &options).map_err(|error| with_hint(Failure::Input(error.to_string())))?;
         let mut words = vec!["rollproof".to_owned(), "import".to_owned()];
         words.extend(input_words(plan));

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 
 use super::live;
 use super::message::Unusable;
+use super::pattern::Pattern;
 use super::read::Files;
 use super::render::Renderable;
 
@@ -16,6 +17,8 @@ use super::render::Renderable;
 pub struct Input {
     /// Files and directories, or `-` for standard input.
     pub paths: Vec<PathBuf>,
+    /// Files whose path matches one of these patterns are not opened.
+    pub exclude: Vec<Pattern>,
     /// The kubeconfig context of a live cluster to read with `kubectl`.
     pub context: Option<String>,
     /// Whether a path that is a kustomization or a Helm chart is rendered with `kustomize` or `helm`.
@@ -35,11 +38,7 @@ impl Input {
                 None => plain.push(path.clone()),
             }
         }
-        let mut files = Files::read(&plain, stdin).unwrap_or_else(|unusable| {
-            let mut files = Files::default();
-            files.messages = unusable.messages;
-            files
-        });
+        let mut files = Files::read_unchecked(&plain, stdin, &self.exclude);
         for directory in renderable {
             match directory.render(stop) {
                 Ok(manifests) => files.bytes(directory.output_name(), manifests, true),

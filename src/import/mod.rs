@@ -25,12 +25,16 @@
 
 mod apps;
 mod compose;
+mod damage;
 mod doubts;
+mod duplicates;
 mod incomplete_dump;
 mod inner_form;
 mod input;
+mod inventory;
 mod json;
 mod kinds;
+mod kustomize;
 mod live;
 mod machine_size;
 mod machines;
@@ -40,6 +44,7 @@ mod node;
 mod objects;
 mod one_cluster;
 mod page;
+mod parse;
 mod pattern;
 mod pieces;
 mod plan;
@@ -53,6 +58,7 @@ mod sheet;
 mod sniff;
 mod summary;
 mod unrendered;
+mod values;
 mod versions;
 mod walk;
 mod workload;
@@ -62,6 +68,8 @@ mod yaml;
 mod tests;
 
 pub use input::Input;
+#[cfg(feature = "cli")]
+pub(crate) use kustomize::PATCH_HEADER;
 pub use live::{GATHER, gather_command};
 pub use message::{Message, Unusable, code};
 pub use objects::Wanted;
@@ -96,15 +104,20 @@ pub struct Options {
 /// they came in.
 ///
 /// # Errors
-/// Where there is no object, or what is asked for cannot be.
+/// If the input has no objects, has damaged or conflicting ones, or does not match the options.
 pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
     let plan = plan::plan(options.to.as_deref(), options.strategy.as_deref());
     let mut plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
     plan.server_version = files.live.as_ref().map(|live| live.server_version);
     let mut objects = objects::objects(files, &options.wanted);
     let mut messages = files.messages.clone();
-    messages.extend(one_cluster::one_cluster(&mut objects));
-    messages.extend(doubts::misspelt(&objects, &files.names));
+    messages.extend(damage::remove_incomplete(&mut objects, files));
+    messages.extend(duplicates::merge(&mut objects, files));
+    messages.extend(values::check(&mut objects, files));
+    messages.extend(one_cluster::one_cluster(&mut objects, files));
+    if messages.iter().any(|message| message.is_error) {
+        return Err(Unusable { messages });
+    }
     if !objects.iter().any(|object| object.kind.is_told() || apps::operated::is_pods(object)) {
         messages.push(none_found(&messages, !objects.is_empty()));
         return Err(Unusable { messages });
@@ -116,7 +129,7 @@ pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
     let place = |at: At<'_>| page::place(at.spot(), &files.names);
     let composed = compose::compose(&objects, &plan, &place);
     messages.extend(composed.messages.iter().cloned());
-    Ok(summary::imported(files, &objects, composed, message::grouped(messages)))
+    Ok(summary::imported(files, &objects, composed, message::grouped_except_unrendered(messages)))
 }
 
 fn none_found(said: &[Message], others: bool) -> Message {

@@ -16,6 +16,7 @@ mod cluster;
 mod fault;
 mod foreign;
 mod hops;
+mod layout;
 mod load;
 mod lower;
 mod more_load;
@@ -41,6 +42,7 @@ mod strategy;
 mod tests;
 mod traffic;
 mod traffic_records;
+mod unrelated;
 mod webhook;
 
 pub use beside::Beside;

@@ -10,6 +10,7 @@ mod bad_inputs;
 mod baseline;
 mod cli;
 mod context;
+mod damaged_input;
 mod everyday;
 mod formats;
 mod guide;

@@ -246,8 +246,9 @@ def check_render(kubeconfig: Path, rollproof: Rollproof) -> None:
     )
     (rollproof.folder / "exec/function.sh").chmod(0o755)
     for tool, directory in (("kustomize", "overlay"), ("kubectl", "overlay"), ("helm", "chart")):
-        if not (rollproof.tools / tool).exists():
-            raise CheckFailed(f"{tool} is not in {rollproof.tools}")
+        if tool == "helm" and not (rollproof.tools / tool).exists():
+            print(f"SKIPPED  --render with helm, which is not in {rollproof.tools}")
+            continue
         with tempfile.TemporaryDirectory() as only_tool:
             Path(only_tool, tool).symlink_to(rollproof.tools / tool)
             alone = Rollproof(rollproof.program, Path(only_tool), rollproof.folder)
@@ -263,7 +264,7 @@ def check_render(kubeconfig: Path, rollproof: Rollproof) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rollproof", type=Path, required=True, help="the program to check")
-    parser.add_argument("--tools", type=Path, required=True, help="folder with the Kubernetes programs and helm")
+    parser.add_argument("--tools", type=Path, required=True, help="folder with the Kubernetes programs")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as home:
         rollproof = Rollproof(arguments.rollproof.resolve(), arguments.tools.resolve(), Path(home, "work"))

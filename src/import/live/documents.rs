@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::import::node::{At, Node, Value};
+use crate::import::parse::parse;
 use crate::import::read::{Document, Files};
 
 /// Stands for the cluster in locations, as in `<cluster>/Deployment/shop/web:12`. The line number is that of
@@ -22,11 +23,7 @@ pub(super) struct NotAList;
 pub(super) fn add(files: &mut Files, lists: Vec<Vec<u8>>) -> Result<(), NotAList> {
     let mut objects = Vec::new();
     for list in lists {
-        let (documents, messages) = (files.documents.len(), files.messages.len());
-        files.bytes(NAME.to_owned(), list, true);
-        let parsed = files.documents.split_off(documents);
-        let is_damaged = files.messages[messages..].iter().any(|message| message.is_error);
-        objects.extend(items(parsed).filter(|_| !is_damaged).ok_or(NotAList)?);
+        objects.extend(items(list).ok_or(NotAList)?);
     }
     let own_cluster = objects.iter().find_map(|node| ClusterApiName::of_node(root(node)));
     objects.retain(|node| !describes_another_cluster(root(node), own_cluster.as_ref()));
@@ -45,9 +42,10 @@ fn root(node: &Node) -> At<'_> {
     At { file: 0, node }
 }
 
-fn items(parsed: Vec<Document>) -> Option<Vec<Node>> {
-    let [list] = <[Document; 1]>::try_from(parsed).ok()?;
-    let Value::Map(entries) = list.node.value else { return None };
+fn items(output: Vec<u8>) -> Option<Vec<Node>> {
+    let parsed = parse(NAME, &String::from_utf8(output).ok()?).ok()?;
+    let [list] = <[Node; 1]>::try_from(parsed.documents).ok()?;
+    let Value::Map(entries) = list.value else { return None };
     let Value::List(items) = entries.into_iter().find(|(key, _)| &**key == "items")?.1.value else { return None };
     Some(items)
 }
