@@ -1,4 +1,9 @@
-"""Checks `--context` against a real control plane, and `--render` against the real kustomize and helm."""
+"""Checks `--context` against a real control plane, and `--render` against the real kustomize and helm.
+
+With the programs that `.ci/conformance` installs:
+
+    PYTHONPATH=tests python3 -m conformance.context --rollproof target/debug/rollproof --tools target/kubernetes/bin
+"""
 
 import argparse
 import json
@@ -109,7 +114,7 @@ def wait_until(is_done: Callable[[], bool], goal: str) -> None:
 
 
 def populate(plane: ControlPlane) -> None:
-    """Create three nodes, a Deployment with ready pods, three custom resources and a user with the `view` role."""
+    """Create nodes, a Deployment with ready pods, Events, custom resources and a user with the `view` role."""
     ready = [{"type": "Ready", "status": "True"}]
     node_status = {
         "allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"},
@@ -139,6 +144,10 @@ def populate(plane: ControlPlane) -> None:
     for pod in plane.call("GET", pods)["items"]:
         running = {"status": {"phase": "Running", "conditions": ready}}
         plane.call("PATCH", f"{pods}/{pod['metadata']['name']}/status", running)
+    subject = {"kind": "Pod", "namespace": NAMESPACE, "name": "web-old"}
+    for name, event_type, reason in (("hook", "Warning", "FailedPreStopHook"), ("stop", "Normal", "Killing")):
+        event = manifest("v1", "Event", name, type=event_type, reason=reason, involvedObject=subject)
+        plane.call("POST", f"/api/v1/namespaces/{NAMESPACE}/events", event)
     view = "/apis/rbac.authorization.k8s.io/v1/clusterroles/view"
     wait_until(lambda: bool(plane.call("GET", view).get("rules")), "the aggregation of the view role")
 
@@ -158,7 +167,7 @@ def check_administrator(plane: ControlPlane, rollproof: Rollproof) -> None:
     config = plane.kubeconfig()
     answer = imported(rollproof.run(config, "import", "--context", ADMIN, "-o", "json"))
     kinds = {row["kind"] for row in answer["kinds"]}
-    wanted = {"Node", "Deployment", "Pod", "ConfigMap", "Database", "Record"}
+    wanted = {"Node", "Deployment", "Pod", "ConfigMap", "Event", "Database", "Record"}
     expect(wanted <= kinds, "an administrator reads built-in and custom kinds", kinds)
     expect(not {"Secret", "SealedSecret"} & kinds, "kinds that hold secrets are not read", kinds)
     expect("PodDisruptionBudget" not in str(answer["messages"]), "a cluster may have no PDBs", answer["messages"])
@@ -183,8 +192,10 @@ def check_viewer(plane: ControlPlane, rollproof: Rollproof) -> None:
     expect(warned(answer, NOT_LISTED) == {f"Record.{GROUP}"}, "a custom kind without pods is only noted", answer)
 
     result = rollproof.run(config, "run", "--context", VIEWER, "--no-out")
-    print(result.stderr + result.stdout)
     output = result.stderr + result.stdout
+    print(output)
+    is_gap = result.returncode == EXIT_UNDECIDED and "denied:Node" in result.stdout
+    expect(is_gap, "the verdict is UNDECIDED and names the gap denied:Node", result)
     expect(output.count("kind: ClusterRole\nmetadata") == 1, "the ClusterRole is printed once", result)
     role = result.stderr.partition("\n---\n")[2].partition("\n...\n")[0]
     kubectl(plane, "apply", "--validate=false", "--filename=-", stdin=role)
@@ -262,7 +273,7 @@ def check_render(kubeconfig: Path, rollproof: Rollproof) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rollproof", type=Path, required=True, help="the program to check")
     parser.add_argument("--tools", type=Path, required=True, help="folder with the Kubernetes programs")
     arguments = parser.parse_args()
