@@ -25,11 +25,17 @@
 
 mod apps;
 mod compose;
+mod damage;
 mod doubts;
+mod duplicates;
+mod incomplete_dump;
 mod inner_form;
+mod input;
 mod inventory;
 mod json;
 mod kinds;
+mod kustomize;
+mod live;
 mod machine_size;
 mod machines;
 mod message;
@@ -38,17 +44,21 @@ mod node;
 mod objects;
 mod one_cluster;
 mod page;
+mod parse;
 mod pattern;
 mod pieces;
 mod plan;
+mod program;
 mod quantity;
 mod read;
+mod render;
 mod room;
 mod selector;
 mod sheet;
 mod sniff;
 mod summary;
 mod unrendered;
+mod values;
 mod versions;
 mod walk;
 mod workload;
@@ -57,6 +67,10 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
+pub use input::Input;
+#[cfg(feature = "cli")]
+pub(crate) use kustomize::PATCH_HEADER;
+pub use live::{GATHER, gather_command};
 pub use message::{Message, Unusable, code};
 pub use objects::Wanted;
 pub use pattern::Pattern;
@@ -90,23 +104,32 @@ pub struct Options {
 /// they came in.
 ///
 /// # Errors
-/// Where there is no object, or what is asked for cannot be.
+/// If the input has no objects, has damaged or conflicting ones, or does not match the options.
 pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
     let plan = plan::plan(options.to.as_deref(), options.strategy.as_deref());
-    let plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
+    let mut plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
+    plan.server_version = files.live.as_ref().map(|live| live.server_version);
     let mut objects = objects::objects(files, &options.wanted);
     let mut messages = files.messages.clone();
-    messages.extend(one_cluster::one_cluster(&mut objects));
-    messages.extend(doubts::misspelt(&objects, &files.names));
+    messages.extend(damage::remove_incomplete(&mut objects, files));
+    messages.extend(duplicates::merge(&mut objects, files));
+    messages.extend(values::check(&mut objects, files));
+    messages.extend(one_cluster::one_cluster(&mut objects, files));
+    if messages.iter().any(|message| message.is_error) {
+        return Err(Unusable { messages });
+    }
     if !objects.iter().any(|object| object.kind.is_told() || apps::operated::is_pods(object)) {
         messages.push(none_found(&messages, !objects.is_empty()));
         return Err(Unusable { messages });
     }
     messages.extend(doubts::doubts(&objects, &files.names));
+    if files.live.is_none() {
+        messages.extend(incomplete_dump::warnings(&objects));
+    }
     let place = |at: At<'_>| page::place(at.spot(), &files.names);
     let composed = compose::compose(&objects, &plan, &place);
     messages.extend(composed.messages.iter().cloned());
-    Ok(summary::imported(files, &objects, composed, message::grouped(messages)))
+    Ok(summary::imported(files, &objects, composed, message::grouped_except_unrendered(messages)))
 }
 
 fn none_found(said: &[Message], others: bool) -> Message {
@@ -117,14 +140,14 @@ fn none_found(said: &[Message], others: bool) -> Message {
             "the input contains no rendered manifests; render them first with the command shown above",
         );
     }
+    if said.iter().any(|message| message.code == code::DENIED) {
+        return Message::error(code::NO_OBJECT, "", "no workloads or Nodes could be read from the cluster")
+            .help("get the cluster-wide `list` permissions named above, or pass manifests instead of --context");
+    }
     let text = match others {
         true => "the input contains no workloads, Nodes or cluster definitions, so there is nothing to simulate",
         false => "the input contains no Kubernetes objects",
     };
     Message::error(code::NO_OBJECT, "", text)
-        .help(format!("export the relevant objects from a live cluster:\n    {GATHER}"))
+        .help("read a live cluster with --context NAME, or export it with `$(rollproof import --print-command)`")
 }
-
-/// The command that gathers all that an import reads from a live cluster.
-pub const GATHER: &str = "kubectl get nodes,deploy,sts,ds,rs,pods,pdb,svc,ing,hpa,pvc,pv,sc,priorityclass,ns,\
-                          validatingwebhookconfigurations,mutatingwebhookconfigurations,apiservices -A -o yaml";
