@@ -54,7 +54,7 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     room::fill(&mut cluster.pools, &apps, runs_on_masters);
     machines::karpenter_settings(&mut cluster.pools, objects);
     let strategy = plan::strategy(&mut cluster, plan);
-    let inventory = Inventory::of(&cluster, &apps);
+    let inventory = Inventory::of(&cluster, &apps, plan::from(&cluster, plan).value);
     let quotas = quotas::tables(objects, &apps, &mut lost);
     affinity::rows(&mut apps, objects, &inventory);
     for app in &mut apps {

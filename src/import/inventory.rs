@@ -26,11 +26,12 @@ pub(super) struct Inventory {
     /// The label keys that some workload's constraints refer to. Only these are written to the scenario.
     used_keys: BTreeSet<String>,
     pools: Vec<(Vec<(String, String)>, Vec<Taint>)>,
-    version: Option<Version>,
+    /// The control plane's version before the upgrade.
+    version: Version,
 }
 
 impl Inventory {
-    pub(super) fn of(cluster: &Cluster, apps: &[App<'_>]) -> Inventory {
+    pub(super) fn of(cluster: &Cluster, apps: &[App<'_>], version: Version) -> Inventory {
         let control_plane = || cluster.master_nodes.iter().take(CONTROL_PLANE_MAX);
         let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
         let mut taints: BTreeSet<Taint> = nodes().flat_map(|node| &node.taints).cloned().collect();
@@ -53,7 +54,7 @@ impl Inventory {
             taints,
             used_keys,
             pools: cluster.pools.iter().map(|it| (it.labels.clone().unwrap_or_default(), it.taints.clone())).collect(),
-            version: cluster.version.as_ref().map(|version| version.value),
+            version,
         }
     }
 
@@ -119,7 +120,7 @@ impl Inventory {
             let differs = |own: &u32| of_pool.as_ref().is_none_or(|known| known.value != *own);
             parts.extend(own.filter(differs).map(|own| format!("{key} = {own}")));
         }
-        let is_behind = |own: &Version| self.version.is_some_and(|cluster| own.minor < cluster.minor);
+        let is_behind = |own: &Version| own.minor < self.version.minor;
         parts.extend(node.version.filter(is_behind).map(|version| format!("version = \"{version}\"")));
         parts.extend(node.cordoned.then(|| "cordoned = true".to_owned()));
         parts.extend(node.do_not_disrupt.then(|| "do_not_disrupt = true".to_owned()));

@@ -45,7 +45,7 @@ pub(super) fn head(cluster: &Cluster) -> Table {
 }
 
 /// The version that the upgrade starts from.
-fn from(cluster: &Cluster, plan: &Plan<'_>) -> Known<Version> {
+pub(super) fn from(cluster: &Cluster, plan: &Plan<'_>) -> Known<Version> {
     // If the control plane is already at the target, the rest of the upgrade starts from the version of the nodes.
     let is_start = |server: &ServerVersion| cluster.version.is_none() || plan.to.is_none_or(|to| server.version < to);
     if let Some(server) = plan.server_version.filter(is_start) {
