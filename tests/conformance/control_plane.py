@@ -46,11 +46,14 @@ class ControlPlane:
 
     @classmethod
     @contextmanager
-    def start(cls, tools: Path) -> Iterator["ControlPlane"]:
-        """Run the programs in the folder `tools`. On exit, stop them and delete their files."""
+    def start(cls, tools: Path, events: bool = True) -> Iterator["ControlPlane"]:
+        """Run the programs in the folder `tools`. On exit, stop them and delete their files.
+
+        Without `events`, the API server does not store Events, which saves CPU time.
+        """
         with tempfile.TemporaryDirectory(prefix="rollproof-control-plane-") as folder, ExitStack() as cleanup:
             plane = cls(tools.resolve(), Path(folder), cleanup)
-            plane._launch()
+            plane._launch(events)
             yield plane
 
     def kubeconfig(self, user: str = ADMIN) -> Path:
@@ -80,7 +83,7 @@ class ControlPlane:
             query = "?watch=1&resourceVersion=0&timeoutSeconds=86400"
             yield from map(json.loads, self._send(self._connect(), "GET", path + query))
 
-    def _launch(self) -> None:
+    def _launch(self, events: bool) -> None:
         client, peer = f"http://{LOOPBACK}:{self._etcd_port}", f"http://{LOOPBACK}:{self._peer_port}"
         self._spawn(
             "etcd",
@@ -95,7 +98,8 @@ class ControlPlane:
             --tls-cert-file=cert.pem --tls-private-key-file=key.pem --token-auth-file=tokens.csv
             --service-account-key-file=key.pem --service-account-signing-key-file=key.pem
             --service-account-issuer=conformance --authorization-mode=RBAC --enable-priority-and-fairness=false
-            --disable-admission-plugins=ServiceAccount,TaintNodesByCondition,StorageObjectInUseProtection""",
+            --disable-admission-plugins=ServiceAccount,TaintNodesByCondition,StorageObjectInUseProtection
+            {"" if events else "--runtime-config=/v1/events=false,events.k8s.io/v1=false"}""",
         )
         self._await_api_server()
         self._spawn(
@@ -103,7 +107,10 @@ class ControlPlane:
             f"""--kubeconfig={ADMIN}.kubeconfig --leader-elect=false --secure-port=0 --controllers={CONTROLLERS}
             --kube-api-qps=500 --kube-api-burst=500 --resource-quota-sync-period=2s""",
         )
-        self._spawn("kube-scheduler", "--config=scheduler.json --secure-port=0")
+        # With synchronous preemption, the victims are already terminating when the scheduler takes the next pod.
+        self._spawn(
+            "kube-scheduler", "--config=scheduler.json --secure-port=0 --feature-gates=SchedulerAsyncPreemption=false"
+        )
 
     def _write_configuration(self) -> None:
         certificate = f"""openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem
