@@ -44,6 +44,7 @@ class Roll:
         self._ready_at_start = {uid_of(pod) for pod in kubelets.pods() if is_ready(pod)}
         self._min_ready = kubelets.ready_counts()
         self._degraded = False
+        self._preempted: set[str] = set()
 
     def run(self) -> Json:
         """Return the roll's entry for the recording."""
@@ -60,7 +61,7 @@ class Roll:
                 break
             self._kubelets.set_cordoned(self._kubelets.cordoned - {node})
             self._settle()
-        return result | {"min_ready": self._min_ready, "degraded": self._degraded}
+        return result | {"min_ready": self._min_ready, "degraded": self._degraded, "preempted": sorted(self._preempted)}
 
     def _node_order(self) -> list[str]:
         """Roll 0 uses name order, roll 1 the reverse, and later rolls shuffle. Control-plane nodes come first."""
@@ -79,12 +80,15 @@ class Roll:
 
     def _settle(self) -> None:
         kubelets = self._kubelets
-        kubelets.settle(stop_first=self._number % 2 == 0, on_step=self._track_min_ready)
+        kubelets.settle(stop_first=self._number % 2 == 0, on_step=self._track_pods)
         self._degraded |= any(
             ready < kubelets.workloads[key].replicas for key, ready in kubelets.ready_counts().items()
         )
 
-    def _track_min_ready(self) -> None:
+    def _track_pods(self) -> None:
+        for pod in self._kubelets.pods():
+            if condition(pod, "DisruptionTarget").get("reason") == "PreemptionByScheduler":
+                self._preempted.add(workload_of(pod))
         self._min_ready = {key: min(n, self._min_ready[key]) for key, n in self._kubelets.ready_counts().items()}
 
     def _drain(self, node: str) -> list[_Refusal]:

@@ -1,6 +1,6 @@
 """Generates random clusters as a pure function of a seed.
 
-The probabilities are not measurements. They make hazards frequent, so that about half of the upgrades block.
+The probabilities are not measurements. They make hazards frequent, so that half or more of the upgrades block.
 """
 
 from random import Random
@@ -44,6 +44,8 @@ THEMES = (
     "same-name",
     "tight",
 )
+#: A PDB that can never allow an eviction hides all other hazards, so only one seed in this many may have one.
+PERMANENT_BLOCK_PERIOD = 4
 
 
 def generate(seed: int) -> Plan:
@@ -51,6 +53,8 @@ def generate(seed: int) -> Plan:
     rng, theme = Random(seed), set(THEMES[seed % len(THEMES)].split())
     while True:
         plan = _draw_cluster(rng)
+        if seed % PERMANENT_BLOCK_PERIOD and policies.has_permanent_block(plan):
+            continue
         if any(w.replicas > 1 and theme | {"pdb"} <= {*w.tags, *plan.tags} for w in plan.workloads):
             return plan
 

@@ -1,9 +1,10 @@
 """Generates PodDisruptionBudgets, PriorityClasses, LimitRanges and ResourceQuotas."""
 
+import math
 from random import Random
 
 from ..control_plane import Json
-from ..objects import APP, PDB, manifest, name_of, namespace_of, select
+from ..objects import APP, PDB, covers, manifest, name_of, namespace_of, select
 from .plan import Plan, Workload
 
 PART_OF = "app.kubernetes.io/part-of"
@@ -46,6 +47,20 @@ def _budget_spec(rng: Random, selector: Json, replicas: int) -> Json:
     if rng.random() < 0.25:
         spec["unhealthyPodEvictionPolicy"] = rng.choice(["AlwaysAllow", "AlwaysAllow", "IfHealthyBudget"])
     return spec
+
+
+def has_permanent_block(plan: Plan) -> bool:
+    """Whether a workload has two PDBs, or a PDB requires all of its pods."""
+    guarded: list[str] = []
+    for budget in (policy for policy in plan.policies if policy["kind"] == PDB):
+        covered = [workload for workload in plan.workloads if covers(budget, workload.pod_manifest())]
+        guarded += [workload.key for workload in covered]
+        replicas, minimum = sum(workload.replicas for workload in covered), budget["spec"].get("minAvailable", 0)
+        if isinstance(minimum, str):
+            minimum = math.ceil(int(minimum.removesuffix("%")) * replicas / 100)
+        if minimum >= replicas or budget["spec"].get("maxUnavailable") == 0:
+            return True
+    return len(set(guarded)) < len(guarded)
 
 
 def add_priorities(rng: Random, plan: Plan) -> None:
