@@ -137,8 +137,9 @@ def restore(kubelets: Kubelets, dumped: bytes) -> None:
         if slot.node and not slot.ready:
             kubelets.start([p for p in kubelets.pods() if _Slot.of(p) == slot._replace(ready=True)][:1], crashing=True)
     _add_policies(kubelets)
-    if sorted(map(_Slot.of, kubelets.pods())) != wanted:
-        raise ClusterError("the pods could not be restored to the state in the dump")
+    restored = sorted(map(_Slot.of, kubelets.pods()))
+    if restored != wanted:
+        raise ClusterError(f"the restored pods differ from the dump: {sorted(set(restored) ^ set(wanted))}")
 
 
 def _fill(kubelets: Kubelets, vacant: list[_Slot]) -> None:

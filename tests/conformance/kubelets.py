@@ -67,8 +67,8 @@ class Kubelets:
         self.observe(pods, lambda pod: pod["status"]["phase"] == "Running" and not (crashing and is_ready(pod)))
 
     def remove(self, pods: list[Json]) -> None:
-        # Highest ordinal first, so that a StatefulSet does not recreate a pod while later ones still exist.
-        for pod in reversed(pods):
+        # Lowest ordinal first: otherwise an ordered StatefulSet recreates a pod whose predecessor is about to go.
+        for pod in sorted(pods, key=name_of):
             self.cluster.delete(pod)
         self.observe(pods, lambda _: False)
 

@@ -30,7 +30,7 @@ THEMES = (
     "spread-hard",
     "exceeds-its-limit",
     "pod-affinity",
-    "tight high-priority",
+    "tight likely-preemptor",
     "quota-full",
     "tight bunched",
     "never-ready",
@@ -42,7 +42,7 @@ THEMES = (
     "late-default-requests",
     "tolerates-control-plane",
     "same-name",
-    "tight",
+    "tight likely-preemptor",
 )
 #: A PDB that can never allow an eviction hides all other hazards, so only one seed in this many may have one.
 PERMANENT_BLOCK_PERIOD = 4

@@ -73,6 +73,8 @@ def add_priorities(rng: Random, plan: Plan) -> None:
     for workload in plan.workloads[: rng.randint(1, len(plan.workloads) // 2)]:
         workload.pod["priorityClassName"] = "critical"
         workload.tags.append("high-priority")
+        if policy != "Never" and all(other.weight < workload.weight for other in plan.workloads if other != workload):
+            workload.tags.append("likely-preemptor")
     if plan.tags.draw(rng, "default-priority", 0.3):
         plan.prerequisites.append(manifest("PriorityClass", "standard", value=1000, globalDefault=True))
     if plan.workloads[-1].tags.draw(rng, "low-priority", 0.5):
