@@ -9,6 +9,7 @@ mod common;
 mod bad_inputs;
 mod baseline;
 mod cli;
+mod conformance;
 mod everyday;
 mod formats;
 mod guide;

@@ -1,0 +1,82 @@
+//! Compares `rollproof run` with upgrades that `.ci/conformance` recorded on a real Kubernetes control plane.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use flate2::read::GzDecoder;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::common;
+
+/// The same upgrade as the recorded one: in place, with `kubectl drain --delete-emptydir-data`.
+const UPGRADE: &str = "--strategy kubeadm --set strategy.delete_emptydir_data=true";
+
+/// One line of `truth.jsonl`.
+#[derive(Deserialize)]
+struct Case {
+    /// Relative to the recording's folder.
+    dump: PathBuf,
+    outcome: Outcome,
+    /// Whether all recorded node orders had the same outcome.
+    stable: bool,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq)]
+#[serde(rename_all = "lowercase")]
+enum Outcome {
+    Completed,
+    Blocked,
+}
+
+fn recording() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/conformance/recorded")
+}
+
+/// Returns how rollproof disagrees with the real outcome, if it does.
+fn disagreement(case: &Case) -> Option<String> {
+    let folder = tempfile::tempdir().expect("a temporary folder can be created");
+    let mut compressed = GzDecoder::new(File::open(recording().join(&case.dump)).expect("the dump exists"));
+    let mut plain = File::create(folder.path().join("dump.json")).expect("the folder is writable");
+    io::copy(&mut compressed, &mut plain).expect("the dump is gzip data");
+
+    let output = common::rollproof()
+        .args(["run", "dump.json", "--seed", "1", "--no-out", "--quiet", "-o", "json"])
+        .args(UPGRADE.split(' '))
+        .current_dir(folder.path())
+        .output()
+        .expect("rollproof starts");
+    let Ok(result) = serde_json::from_slice::<Value>(&output.stdout) else {
+        return Some(format!("{}: refused: {}", case.dump.display(), String::from_utf8_lossy(&output.stderr)));
+    };
+    let upgrade = &result["upgrade"];
+    let agrees = match case.outcome {
+        Outcome::Completed => upgrade["result"] == "completed",
+        Outcome::Blocked => upgrade["result"] == "stalled" || upgrade["result"] == "failed",
+    };
+    (!agrees).then(|| format!("{}: {} (blocker: {})", case.dump.display(), upgrade["result"], upgrade["blocker"]))
+}
+
+fn assert_agreement(outcome: Outcome) {
+    let truth = fs::read_to_string(recording().join("truth.jsonl")).expect("the recording exists");
+    let cases: Vec<Case> = truth
+        .lines()
+        .map(|line| serde_json::from_str::<Case>(line).expect("each line is a case"))
+        .filter(|case| case.outcome == outcome)
+        .collect();
+    assert!(!cases.is_empty(), "the recording has no {outcome:?} case");
+    assert!(cases.iter().all(|case| case.stable), "an unstable case has no single right answer");
+    let wrong: Vec<String> = cases.iter().filter_map(disagreement).collect();
+    assert!(wrong.is_empty(), "the real outcome was {outcome:?}, but rollproof says:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn upgrades_that_kubernetes_blocked_are_blocked() {
+    assert_agreement(Outcome::Blocked);
+}
+
+#[test]
+fn upgrades_that_kubernetes_completed_are_completed() {
+    assert_agreement(Outcome::Completed);
+}
