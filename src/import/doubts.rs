@@ -47,22 +47,8 @@ pub(super) fn doubts(objects: &[Object<'_>], names: &[String]) -> Vec<Message> {
             found.push(message.help(format!("migrate the manifest to {}", gone.instead)));
         }
     }
-    gaps(objects, &mut found);
+    warn_if_no_workloads(objects, &mut found);
     found
-}
-
-/// Kinds that are written in another case: the API server knows none of them.
-pub(super) fn misspelt(objects: &[Object<'_>], names: &[String]) -> Vec<Message> {
-    const KINDS: [&str; 9] =
-        ["Deployment", "StatefulSet", "DaemonSet", "Pod", "Service", "Ingress", "PodDisruptionBudget", "Node", "Job"];
-    let meant = |word: &str| KINDS.into_iter().find(|kind| *kind != word && kind.eq_ignore_ascii_case(word));
-    let message = |object: &Object<'_>| {
-        let meant = meant(object.word)?;
-        let text = format!("unknown kind `{}`; kinds are case-sensitive", object.word);
-        let message = Message::warning(code::DOUBTFUL, place(object.at.spot(), names), text);
-        Some(message.help(format!("did you mean `{meant}`?")))
-    };
-    objects.iter().filter_map(message).collect()
 }
 
 const fn is_of_the_api(kind: Kind) -> bool {
@@ -83,9 +69,7 @@ fn quoted_numbers(at: At<'_>, names: &[String], found: &mut Vec<Message>) {
     at.items().for_each(|item| quoted_numbers(item, names, found));
 }
 
-/// Live pods without what goes with them: `kubectl get all` has no budgets, `kubectl cluster-info dump` neither budgets
-/// nor StatefulSets.
-fn gaps(objects: &[Object<'_>], found: &mut Vec<Message>) {
+fn warn_if_no_workloads(objects: &[Object<'_>], found: &mut Vec<Message>) {
     let has = |kind: Kind| objects.iter().any(|object| object.kind == kind);
     let pods = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Pod, Kind::Job];
     if !pods.into_iter().any(has) && !objects.iter().any(is_pods) {
@@ -93,15 +77,6 @@ fn gaps(objects: &[Object<'_>], found: &mut Vec<Message>) {
         found.push(
             Message::warning(code::DOUBTFUL, "", text)
                 .help("include the manifests of your Deployments, StatefulSets and DaemonSets"),
-        );
-    }
-    let live = objects.iter().any(|object| object.kind == Kind::Pod && object.at.get("status.phase").is_some());
-    if live && !has(Kind::Budget) {
-        let text = "the input contains live pods but no PodDisruptionBudgets; `kubectl get all` and `kubectl \
-             cluster-info dump` omit them";
-        found.push(
-            Message::warning(code::DOUBTFUL, "", text)
-                .help(format!("include PodDisruptionBudgets in the export:\n    {}", super::GATHER)),
         );
     }
 }

@@ -10,6 +10,8 @@ mod bad_inputs;
 mod baseline;
 mod cli;
 mod conformance;
+mod context;
+mod damaged_input;
 mod everyday;
 mod formats;
 mod guide;
