@@ -26,6 +26,7 @@ from .objects import (
 )
 
 CORDON_TAINT = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
+ADMISSION_KINDS = ("LimitRange", "ResourceQuota")
 #: Time for the scheduler to bind a pod that it retried, which it does asynchronously.
 BINDING_SECONDS = 0.1
 
@@ -119,7 +120,8 @@ class Kubelets:
 
     def rejection(self, workload: Workload) -> str:
         """Return why admission control refuses a new pod of the workload, or nothing if it admits one."""
-        if not any(p["kind"] != PDB and namespace_of(p) == workload.namespace for p in self.plan.policies):
+        objects = self.plan.prerequisites + self.plan.policies
+        if not any(o["kind"] in ADMISSION_KINDS and namespace_of(o) == workload.namespace for o in objects):
             return ""
         spec = {"containers": [{**workload.container, "volumeMounts": []}]}
         pod = manifest("Pod", "dry-run", workload.namespace, spec=spec)
