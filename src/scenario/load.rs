@@ -56,6 +56,8 @@ pub struct Scenario {
     pub(super) resolved: String,
     /// Individual nodes, scheduling constraints and the initial state.
     pub(crate) layout: Arc<Layout>,
+    /// Input that the import could not simulate.
+    pub gaps: Vec<super::Gap>,
 }
 
 /// What a scenario may not have meant.
@@ -253,6 +255,7 @@ fn scenario(lowered: Lowered, root: Table, own: &Own, warnings: Warnings) -> Sce
         warnings,
         table: root,
         presets: lowered.presets,
+        gaps: lowered.gaps,
         resolved: lowered.resolved,
     }
 }

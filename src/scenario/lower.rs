@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::beside::{self, Beside};
 use super::cloud::{self, Cloud};
+use super::gaps::{self, Gap};
 use super::layout::{self, LayoutKeys};
 use super::page::Page;
 use super::strategy::Chosen;
@@ -55,6 +56,7 @@ pub(super) struct Lowered {
     pub(super) objectives: objective::Objectives,
     pub(super) limits: Limits,
     pub(super) presets: Vec<String>,
+    pub(super) gaps: Vec<Gap>,
     pub(super) resolved: String,
 }
 
@@ -64,6 +66,7 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     let mut lower = Lower::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
     let (name, about) = lower.head(&mut reader, fallback);
+    let gaps = gaps::read(&mut lower, &mut reader);
     let cluster = cluster::read(&mut lower, &reader.required("cluster"));
     let pools = pool::read(&mut lower, &reader.optional("node_pool"));
     let mut apps = app::read(&mut lower, &reader.optional("app"), &pools, &cluster.control_plane);
@@ -109,7 +112,21 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     reader.finish();
     let (spec, resolved) = (Arc::new(spec), lower.page.text().to_owned());
     let presets = lower.presets.into_iter().collect();
-    Lowered { name, about, spec, layout, strategy, rollouts, beside, faults, objectives, limits, presets, resolved }
+    Lowered {
+        name,
+        about,
+        spec,
+        layout,
+        strategy,
+        rollouts,
+        beside,
+        faults,
+        objectives,
+        limits,
+        presets,
+        gaps,
+        resolved,
+    }
 }
 
 impl<'a> Lower<'a> {

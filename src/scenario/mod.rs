@@ -15,6 +15,7 @@ mod cloud;
 mod cluster;
 mod fault;
 mod foreign;
+mod gaps;
 mod hops;
 mod layout;
 mod load;
@@ -46,6 +47,7 @@ mod webhook;
 
 pub use beside::Beside;
 pub use checks::{MAX_APPS, MAX_NODES, MAX_PODS};
+pub use gaps::Gap;
 pub(crate) use load::hash_of;
 pub use load::{Refused, Scenario, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved};
 pub use lower::SCHEMA;

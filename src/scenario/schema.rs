@@ -31,6 +31,8 @@ pub fn schema() -> Json {
         "schema": { "const": SCHEMA, "description": "Version of the scenario file format." },
         "name": { "type": "string", "pattern": LABEL, "description": "Scenario name; defaults to the file name." },
         "about": { "type": "string", "description": "A short description of the question that the scenario answers." },
+        "accept": super::gaps::accept_schema(),
+        "gap": super::gaps::schema(),
         "cluster": cluster(),
         "node_pool": { "type": "array", "items": pool() },
         "app": { "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": app() },

@@ -1,0 +1,102 @@
+//! `[[gap]]` and `accept`: parts of the real cluster that the scenario does not describe.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+use serde_json::{Value as Json, json};
+
+use super::lower::Lower;
+use super::schema::closed;
+use crate::config::printed::printed_value;
+use crate::config::{Item, Problem, Reader, code, nearest};
+
+/// Input that could not be simulated and could hide a violation. Unless it is accepted, the verdict cannot be `holds`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct Gap {
+    /// The identifier that `--accept` takes. Several gaps may share one.
+    pub id: String,
+    /// What was not simulated.
+    pub message: String,
+    /// How to close the gap.
+    pub fix: String,
+    /// The file and line of the input. Null if the gap has no single location.
+    pub location: Option<String>,
+    /// Whether the gap is accepted, so that it is listed but does not affect the verdict.
+    pub accepted: bool,
+}
+
+/// Reads the gaps, and marks those that `accept` names.
+pub(super) fn read(lower: &mut Lower<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
+    let accept = root.optional("accept");
+    echo(lower, "accept", &accept);
+    let mut gaps: Vec<Gap> = root.optional("gap").tables().into_iter().map(|table| gap(lower, table)).collect();
+    let known: BTreeSet<&str> = gaps.iter().map(|gap| gap.id.as_str()).collect();
+    let accepted: BTreeSet<&str> = accept.items().iter().filter_map(|item| known_id(lower, item, &known)).collect();
+    for gap in &mut gaps {
+        gap.accepted = accepted.contains(gap.id.as_str());
+    }
+    gaps
+}
+
+/// Copies a key, if it is given, to the resolved scenario.
+fn echo(lower: &mut Lower<'_>, key: &str, item: &Item<'_>) {
+    if let Some(value) = item.value() {
+        lower.page.line(&format!("{key} = {}", printed_value(value)));
+    }
+}
+
+fn gap(lower: &mut Lower<'_>, mut reader: Reader<'_>) -> Gap {
+    lower.page.header("[[gap]]");
+    let [id, message, fix] = ["id", "message", "fix"].map(|key| {
+        let item = reader.required(key);
+        echo(lower, key, &item);
+        item.string().unwrap_or_default().to_owned()
+    });
+    let location = reader.optional("location");
+    echo(lower, "location", &location);
+    reader.finish();
+    Gap { id, message, fix, location: location.string().map(str::to_owned), accepted: false }
+}
+
+/// Returns an entry of `accept`, or reports that no gap has this id.
+fn known_id<'a>(lower: &Lower<'_>, item: &Item<'a>, known: &BTreeSet<&str>) -> Option<&'a str> {
+    let id = item.string()?;
+    if known.contains(id) {
+        return Some(id);
+    }
+    let help = match nearest(id, known.iter().copied()) {
+        Some(meant) => format!("did you mean `{meant}`?"),
+        None if known.is_empty() => "this input has no gaps, so remove the id".to_owned(),
+        None => format!("the gaps of this input are: {}", Vec::from_iter(known.iter().copied()).join(", ")),
+    };
+    let message = format!("cannot accept `{id}`: no gap has this id");
+    lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+    None
+}
+
+/// The JSON Schema of `[[gap]]`.
+pub(super) fn schema() -> Json {
+    let text = |description: &str| json!({ "type": "string", "description": description });
+    let gap = json!({
+        "id": text("The identifier that `accept` and --accept take."),
+        "message": text("What was not simulated."),
+        "fix": text("How to close the gap."),
+        "location": text("The file and line of the input."),
+    });
+    json!({
+        "type": "array",
+        "items": closed(gap, &["id", "message", "fix"]),
+        "description": "Input that could not be simulated. A gap that is not accepted turns HOLDS into UNDECIDED.",
+    })
+}
+
+/// The JSON Schema of `accept`.
+pub(super) fn accept_schema() -> Json {
+    json!({
+        "type": "array",
+        "items": { "type": "string" },
+        "description": "Ids of gaps that stay listed but do not affect the verdict.",
+    })
+}
