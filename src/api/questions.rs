@@ -6,7 +6,7 @@ use crate::observe::own::Law;
 use crate::prove::compare::{Comparison, Variant, compare};
 use crate::prove::{self, Ask, Failed, NoJournal, Proof, Work};
 use crate::scenario::Scenario;
-use crate::sim::{self, InternalError, Outcome, Watch};
+use crate::sim::{InternalError, Outcome, Watch};
 
 /// Why a question about many runs has no answer.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -29,7 +29,7 @@ impl Scenario {
         self
     }
 
-    /// One run with this seed.
+    /// Runs one seed, and applies the gaps and assumptions of an imported scenario to the verdict.
     ///
     /// ```
     /// use rollproof::scenario::Scenario;
@@ -43,7 +43,7 @@ impl Scenario {
     /// # Errors
     /// When the cluster was never healthy, or by a bug of the simulator.
     pub fn run(&self, seed: u64) -> Result<Outcome, InternalError> {
-        sim::run(self, seed, Watch::default()).map(|finished| finished.outcome)
+        prove::review::run(self, seed, Watch::default()).map(|finished| finished.outcome)
     }
 
     /// Many runs for one answer, on all processors.

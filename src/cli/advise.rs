@@ -69,7 +69,7 @@ pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Re
     let (written, style) = (write(), Style { color: terminal.color(), command: Vec::new() });
     let page = |on: &Terminal| advise_text::render_within(&advice, &style, on.look().columns);
     answer::show((args, terminal), &advice, page, written)?;
-    Ok(if advice.holds() { Exit::Holds } else { Exit::Refuted })
+    Ok(advice.verdict.into())
 }
 
 /// What to do about a run of so many events that was refuted, tried on its seed; nothing after a long one, whose reader is

@@ -59,6 +59,8 @@ pub(crate) fn judge(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
     let exit = match (worse.is_empty(), proof.verdict) {
         (false, _) => Exit::Refuted,
         (true, Verdict::Undecided) => Exit::Undecided,
+        // A gap could hide a regression behind a failure that the baseline already has.
+        (true, Verdict::Refuted) if proof.caveats.open_gaps().next().is_some() => Exit::Undecided,
         (true, Verdict::Holds | Verdict::Refuted) => Exit::Holds,
     };
     let is_same = Accepted { asked: now.asked.clone(), ..before.clone() } == now;
@@ -67,6 +69,9 @@ pub(crate) fn judge(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
         true => vec!["the result is better than the baseline; save it with --update-baseline".to_owned()],
         false => worse.into_iter().map(|line| format!("regression: {line}")).collect(),
     };
+    if exit == Exit::Undecided && proof.caveats.open_gaps().next().is_some() {
+        lines.push("a gap in the input could hide a regression; close it, or accept it with --accept ID".to_owned());
+    }
     let (theirs, own) = (before.model_version(), now.model_version());
     if theirs != own {
         let theirs = escaped(theirs);

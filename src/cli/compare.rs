@@ -68,7 +68,7 @@ pub(crate) fn compare_with(
     });
     let page = |on: &Terminal| compare_text::within(&found, on.columns().unwrap_or_default(), on.color());
     answer::show((args, terminal), &found, page, written)?;
-    Ok(Exit::Holds)
+    Ok(found.verdict().into())
 }
 
 /// Does the work that was asked for, as it was asked for.

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use rollproof::prove::explain::steps;
+use rollproof::prove::review;
 use rollproof::report::explain_text;
 use rollproof::report::safe::escaped;
 use rollproof::sim::outcome::LIMIT;
@@ -33,7 +34,7 @@ pub(crate) fn explain(args: &Args, asked: &Explain, terminal: &mut Terminal) -> 
     let plan = scenario::load(&folder.join(file), &[], None)
         .map_err(|refused| Failure::Refused { text: format!("{refused:#}"), problems: refused.records() })?;
     let watch = sim::Watch { trace: true, progress: None, stop: Some(terminal.interrupt().flag()) };
-    let finished = sim::run(&plan, seed, watch).map_err(|error| failure(&error, seed))?;
+    let finished = review::run(&plan, seed, watch).map_err(|error| failure(&error, seed))?;
     if finished.outcome.digest != digest {
         let help = "the result was created by a different version of rollproof; run the scenario again";
         return Err(unusable(
@@ -42,6 +43,8 @@ pub(crate) fn explain(args: &Args, asked: &Explain, terminal: &mut Terminal) -> 
         ));
     }
     let mut reasons = finished.outcome.reasons.clone();
+    // Gaps and assumptions have no chain of events.
+    reasons.retain(|reason| !reason.is_caveat());
     // A counterexample's horizon is short: that it came first explains nothing, where a law broke.
     if reasons.iter().any(|reason| reason.law != LIMIT) {
         reasons.retain(|reason| reason.law != LIMIT);

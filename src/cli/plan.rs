@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::{Component, Path, PathBuf};
 
 use rollproof::import::{self, Files, Imported, Options, Unusable, import, is_manifests};
+use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
 use rollproof::scenario::shipped::{self, Shipped};
@@ -16,6 +17,9 @@ use super::exit::Failure;
 use super::files::RunFolder;
 use super::stdin;
 use super::terminal::Terminal;
+
+/// The most warnings of an import that are printed before a verdict.
+const WARNINGS_MAX: usize = 5;
 
 /// What the argument SCENARIO stands for.
 #[derive(Debug)]
@@ -72,14 +76,14 @@ impl Source {
         words.extend(paths.iter().map(|path| path.to_string_lossy().into_owned()));
         words.extend(plan.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
         let command = reproduce(&words);
-        let doubts = match imported.messages.len() {
+        let (line, warnings) = (imported.line(), imported.warnings());
+        warnings.iter().take(WARNINGS_MAX).for_each(|warning| terminal.note(&warning.to_string()));
+        let more = match warnings.len().saturating_sub(WARNINGS_MAX) {
             0 => String::new(),
-            1 => ", 1 warning".to_owned(),
-            count => format!(", {count} warnings"),
+            count => format!("{} and ", counted(count as u64, "more warning")),
         };
-        let line = imported.line();
-        terminal
-            .note(&format!("imported: {line}{doubts}\n  run `{}` to see the source of each value", escaped(&command)));
+        let command = escaped(&command);
+        terminal.note(&format!("imported: {line}\n  run `{command}` to see {more}the source of each value"));
         Ok(Source::Manifests(Box::new(imported)))
     }
 
@@ -111,6 +115,7 @@ impl Source {
         if let (Some(to), false) = (&plan.to, matches!(self, Source::Manifests(_))) {
             overrides.insert(0, target(to)?);
         }
+        overrides.extend(plan.strict.then(|| "strict=true".to_owned()));
         let read = |overrides: &[String]| {
             let read = match self {
                 Source::Manifests(imported) => scenario::parse("<imported>", &imported.scenario, overrides, strategy),
@@ -118,7 +123,7 @@ impl Source {
                 Source::Shipped(one) => scenario::parse(&format!("{}.toml", one.name), one.text, overrides, strategy),
                 Source::Stdin(bytes) => scenario::parse_bytes("<stdin>", bytes, overrides, strategy),
             };
-            read.map_err(|refused| Failure::Refused {
+            read.and_then(|scenario| scenario.accepting(&plan.accept)).map_err(|refused| Failure::Refused {
                 text: format!("{refused:#}{}", self.help()),
                 problems: refused.records(),
             })
@@ -209,5 +214,7 @@ pub(crate) fn given(plan: &Plan) -> Vec<String> {
     if let Some(times) = plan.load {
         words.extend(["--load".to_owned(), times.to_string()]);
     }
+    words.extend(plan.accept.iter().flat_map(|id| ["--accept".to_owned(), id.clone()]));
+    words.extend(plan.strict.then(|| "--strict".to_owned()));
     words
 }

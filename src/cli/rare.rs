@@ -18,6 +18,12 @@ pub(crate) fn rare(args: &Args, asked: &Rare, terminal: &mut Terminal) -> Result
     if !plan.warnings.is_empty() {
         terminal.note(&format!("{:#}", plan.warnings));
     }
+    if let Some(gap) = plan.gaps.iter().find(|gap| !gap.accepted) {
+        return Err(Failure::Undecided(format!(
+            "the input has a gap: {}; close it, or accept it with --accept {}",
+            gap.message, gap.id
+        )));
+    }
     let distance = Distance::named(&asked.of, &plan).map_err(|none| {
         let help = match &none {
             NoDistance::Unknown { nearest: Some(meant), .. } => format!("did you mean `{}`?", escaped(meant)),

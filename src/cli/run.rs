@@ -1,5 +1,6 @@
 //! `rollproof run`: one seed of a scenario, its report, its folder.
 
+use rollproof::prove::review;
 use rollproof::report::figures::clock;
 use rollproof::report::formats::{Format, Found, Origin, reproduce};
 use rollproof::report::text::{Read, Style};
@@ -45,7 +46,7 @@ pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exi
     let progress = Progress::new("simulating", terminal.shows_progress());
     let report = |seconds: f64| progress.set(seconds);
     let watch = sim::Watch { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
-    let mut finished = sim::run(&plan, run.seed, watch).map_err(|error| failure(&error, run.seed))?;
+    let mut finished = review::run(&plan, run.seed, watch).map_err(|error| failure(&error, run.seed))?;
     if finished.outcome.verdict == Verdict::Refuted {
         finished.outcome.next = advise::next(&plan, (run.seed, finished.outcome.events), terminal);
     }
@@ -180,6 +181,8 @@ mod tests {
                 overrides: overrides.clone(),
                 strategy: Some("kops".to_owned()),
                 load: None,
+                accept: Vec::new(),
+                strict: false,
             };
             command(&plan::words(&plan, &RunFolder::existing("out/x".as_ref())), 7)
         };

@@ -24,6 +24,7 @@
 //! ```
 
 mod apps;
+mod assumed;
 mod compose;
 mod doubts;
 mod inner_form;

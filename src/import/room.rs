@@ -8,6 +8,9 @@ use super::sheet::Known;
 const USUAL: (u32, u32) = (3_900, 14_000);
 /// Fewest machines that are guessed: one for each zone of a region.
 const FEWEST: u32 = 3;
+/// The reasons that mark a node size and a node count as estimated from the pods' requests.
+pub(super) const ESTIMATED_SIZE: &str = "node size not found in the input; sized to fit the largest pods";
+pub(super) const ESTIMATED_COUNT: &str = "node count not found in the input; enough for all pods plus 50% headroom";
 
 /// What the pods ask for: the largest one, all together, and the most that must stand apart.
 struct Needs {
@@ -53,14 +56,13 @@ pub(super) fn fill(pools: &mut Vec<Pool>, apps: &[App<'_>], runs_on_masters: boo
         // A machine has room for its DaemonSets and for two of the largest pods.
         let size =
             |largest: u32, daemons: u32, usual: u32| largest.saturating_mul(2).saturating_add(daemons).max(usual);
-        let reason = "node size not found in the input; sized to fit the largest pods";
         let cpu = pool
             .cpu
-            .get_or_insert_with(|| Known::guessed(size(needs.largest.0, needs.daemons.0, USUAL.0), reason))
+            .get_or_insert_with(|| Known::guessed(size(needs.largest.0, needs.daemons.0, USUAL.0), ESTIMATED_SIZE))
             .value;
         let memory = pool
             .memory
-            .get_or_insert_with(|| Known::guessed(size(needs.largest.1, needs.daemons.1, USUAL.1), reason))
+            .get_or_insert_with(|| Known::guessed(size(needs.largest.1, needs.daemons.1, USUAL.1), ESTIMATED_SIZE))
             .value;
         if pool.count.is_some() {
             continue;
@@ -74,7 +76,6 @@ pub(super) fn fill(pools: &mut Vec<Pool>, apps: &[App<'_>], runs_on_masters: boo
             10,
         ));
         let count = most.div_ceil(open).clamp(u64::from(FEWEST.max(needs.apart + 1)), 10_000) as u32;
-        pool.count =
-            Some(Known::guessed(count, "node count not found in the input; enough for all pods plus 50% headroom"));
+        pool.count = Some(Known::guessed(count, ESTIMATED_COUNT));
     }
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::compose::Composed;
 use super::kinds::Kind;
-use super::message::Message;
+use super::message::{Message, code};
 use super::objects::Object;
 use super::page::{page, place};
 use super::read::Files;
@@ -66,7 +66,7 @@ pub(super) fn imported(files: &Files, objects: &[Object<'_>], composed: Composed
         }
     }
     Imported {
-        scenario: page(&composed.tables, &files.names),
+        scenario: page(&composed.tables, &files.names) + &super::assumed::text(&composed.tables),
         messages,
         counts,
         apps: composed.apps,
@@ -92,6 +92,17 @@ impl Imported {
             many(self.machines as usize, "node"),
             many(taken, "value"),
         )
+    }
+
+    /// The warnings that bear on a verdict: [`Imported::messages`], and objects that are left out as a whole, such as a
+    /// PodDisruptionBudget that selects no pods.
+    pub fn warnings(&self) -> Vec<Message> {
+        let left_out = self.tables.iter().filter(|table| table.header == "[cluster]").flat_map(|table| &table.lost);
+        let left_out = left_out.map(|lost| {
+            let text = format!("not simulated: {}: {}", lost.field, lost.reason);
+            Message::warning(code::DOUBTFUL, place(lost.spot, &self.names), text)
+        });
+        self.messages.iter().cloned().chain(left_out).collect()
     }
 
     /// A line for each kind of object, and that of [`Imported::line`].

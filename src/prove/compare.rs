@@ -1,6 +1,7 @@
 //! Strategies, or variants of one, on paired draws: the same seeds, so the same bad luck for all.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 
 use serde::Serialize;
 
@@ -9,10 +10,13 @@ use super::batch::{Crew, Failed, Work, caught};
 use super::drawn::{Drawn, nanos};
 use super::explain;
 use super::ranking::{self, Evidence, Tie};
+use super::review::Review;
+use super::search::ENUMERATED_SEED;
 use super::sweep::Sweep;
 use crate::base::Ratio;
 use crate::scenario::Scenario;
-use crate::sim::outcome::ScenarioId;
+use crate::sim::caveats::Caveats;
+use crate::sim::outcome::{ScenarioId, Verdict};
 use crate::sim::{self, Finished, MODEL_VERSION, Watch};
 use crate::statistics::{holm, paired, quantiles};
 
@@ -45,8 +49,22 @@ pub struct Comparison {
     pub pairs: Vec<Pair>,
     /// The plans that the first is not told apart from, in the order of the ranking.
     pub ties: Vec<Tie>,
+    /// The gaps and assumptions of the first plan in the ranking.
+    #[serde(flatten)]
+    pub caveats: Caveats,
+    /// Problems that the cluster had before the upgrade.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub existing_problems: Vec<String>,
     /// Hash of all runs' digests.
     pub digest: String,
+}
+
+impl Comparison {
+    /// Whether the ranking can be relied on: `undecided` if a gap, or in a strict scenario an assumption, could change
+    /// it, and otherwise `holds`.
+    pub fn verdict(&self) -> Verdict {
+        self.caveats.verdict(Verdict::Holds)
+    }
 }
 
 /// A middle value, and between what the middle 90 % of the seeds lie.
@@ -133,6 +151,7 @@ pub fn compare(
     (seeds, confidence): (u64, f64),
     work: &mut Work<'_>,
 ) -> Result<Comparison, Failed> {
+    let (review, variants) = &reviewed(variants, work.stop)?;
     let drawn = draw(variants, (1..=seeds).collect(), &mut Crew::new(work)?)?;
     let mut digest = blake3::Hasher::new();
     drawn.iter().flatten().for_each(|run| {
@@ -144,7 +163,14 @@ pub fn compare(
     }
     rank(&mut rows);
     let (pairs, ties) = against_first(&rows, confidence);
+    let best = rows.first().and_then(|(row, _)| Some((row, variants.iter().find(|it| it.name == row.name)?)));
+    let (plan, simulated) = match best {
+        Some((row, variant)) => (&variant.plan, if row.refuted == 0 { Verdict::Holds } else { Verdict::Refuted }),
+        None => (base, Verdict::Undecided),
+    };
     Ok(Comparison {
+        caveats: caught(ENUMERATED_SEED, Vec::new, || review.caveats(plan, simulated, Some(work.stop)))?,
+        existing_problems: sim::existing_problems(plan, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
         model_version: MODEL_VERSION.to_owned(),
@@ -164,8 +190,23 @@ pub fn compare(
 /// When a run could not come to its end.
 pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'_>) -> Result<u64, Failed> {
     let own = (1..=seeds).filter(|seed| part.has_seed(*seed)).collect();
+    let (_, variants) = &reviewed(variants, work.stop)?;
     let drawn = draw(variants, own, &mut Crew::new(work)?)?;
     Ok(drawn.iter().map(|runs| runs.len() as u64).sum())
+}
+
+/// The variants to simulate. If one needs benign infrastructure, all get it, so that they stay comparable.
+fn reviewed(variants: &[Variant], stop: &AtomicBool) -> Result<(Review, Vec<Variant>), Failed> {
+    let mut review = Review::unchanged(ENUMERATED_SEED);
+    for variant in variants {
+        review = caught(ENUMERATED_SEED, Vec::new, || Review::new(&variant.plan, ENUMERATED_SEED, Some(stop)))?;
+        if review.replaces_infrastructure() {
+            break;
+        }
+    }
+    let basis = |it: &Variant| Variant { name: it.name.clone(), plan: review.basis(&it.plan).into_owned() };
+    let variants = variants.iter().map(basis).collect();
+    Ok((review, variants))
 }
 
 /// The runs of each plan on these seeds: those that the journal has, and the others, which it is given.

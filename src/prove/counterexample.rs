@@ -122,6 +122,8 @@ pub(super) fn shrunk(
 /// The plan's table with faults of a search, and the objective that it is held to, in so many words.
 pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
     let mut table = plan.table.clone();
+    // A replay must simulate exactly these values.
+    edit::remove(&mut table, &edit::keys(&[crate::scenario::assumed::ASSUMED]));
     edit::set(&mut table, "name", edit::text(&plan.name));
     edit::set(&mut table, "objective", objective(&plan.objective));
     let mut all: Vec<Value> = match table.get("fault").map(|value| &value.kind) {

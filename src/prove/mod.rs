@@ -32,6 +32,7 @@ pub mod ranking;
 pub mod rare;
 pub mod reference;
 pub mod report;
+pub mod review;
 pub mod sampled;
 pub mod search;
 pub mod shortcuts;

@@ -14,7 +14,8 @@ use super::singles::{Alike, Singles};
 use super::tally::Tally;
 use super::weighing::Weighed;
 use crate::base::Span;
-use crate::sim::outcome::{ScenarioId, Verdict};
+use crate::sim::caveats::Caveats;
+use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::statistics::sequential::{Decision, confidence_sequence};
 use crate::statistics::{Interval, sequential::Count};
 
@@ -42,8 +43,14 @@ pub struct Proof {
     /// tried.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
-    /// Why it is undecided, one line each; empty otherwise.
+    /// Why the search is incomplete, one line each. Gaps and assumptions can also leave a proof undecided.
     pub undecided: Vec<String>,
+    /// The gaps and assumptions that limit the result.
+    #[serde(flatten)]
+    pub caveats: Caveats,
+    /// Problems that the cluster had before the upgrade.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub existing_problems: Vec<String>,
     /// What the answer is about.
     pub scope: Scope,
     /// What the plan is held to, by number of faults.
@@ -68,6 +75,14 @@ pub struct Proof {
     /// What each batch found, in order, for a certificate. The JSON has what they say of the shortcuts.
     #[serde(rename = "shortcuts", serialize_with = "super::shortcuts::written")]
     pub batches: Vec<(String, Tally)>,
+}
+
+impl Proof {
+    /// Why the verdict is undecided: `limit`, `gap` or `assumption`, each with a description. Empty for other verdicts.
+    pub fn open_questions(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let limits = self.undecided.iter().map(|why| (LIMIT, why.clone()));
+        limits.chain(self.caveats.blockers().filter(|_| self.verdict == Verdict::Undecided))
+    }
 }
 
 /// What an answer is about.

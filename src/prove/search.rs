@@ -13,6 +13,7 @@ use super::outage::{self, Term};
 use super::placement::Aimed;
 use super::quiet_day::{QuietDays, gives_exposure};
 use super::report::{HeldTo, Proof, QuietDay, Scope, Stage};
+use super::review::Review;
 use super::sampled::{Question, Sampling};
 use super::weighing::{self, Weighed};
 use super::{pairs, singles};
@@ -21,8 +22,9 @@ use crate::engine::fingerprint;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws::{self, Completion};
 use crate::scenario::Scenario;
+use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, MODEL_VERSION, Watch};
+use crate::sim::{self, InternalError, MODEL_VERSION, Watch};
 use crate::statistics::sequential::RateTest;
 
 /// The seed whose draws an enumeration has.
@@ -79,6 +81,39 @@ pub fn prove(plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, F
 /// # Errors
 /// When a run could not come to its end.
 pub fn prove_within(plan: &Scenario, ask: &Ask, manner: Manner, work: &mut Work<'_>) -> Result<Proof, Failed> {
+    let (stop, over) = (work.stop, work.over);
+    let without_faults = |plan: &Scenario| held_to(plan, ask, 0, &[]);
+    let review = despite_time_budget(stop, over, |stop| Review::new(&without_faults(plan), ENUMERATED_SEED, stop))?;
+    let basis = review.basis(plan);
+    let mut proof = search(&basis, ask, manner, work)?;
+    // A shard has no verdict of its own.
+    if manner.part.is_some() {
+        return Ok(proof);
+    }
+    let simulated = proof.verdict;
+    proof.caveats = despite_time_budget(stop, over, |stop| review.caveats(&without_faults(&basis), simulated, stop))?;
+    proof.existing_problems = sim::existing_problems(&basis, ENUMERATED_SEED);
+    proof.verdict = proof.caveats.verdict(simulated);
+    if let (Verdict::Holds, Some(objection)) = (simulated, proof.caveats.objection()) {
+        proof.finding = objection;
+    }
+    Ok(proof)
+}
+
+/// Completes the few runs of a review even if the time budget runs out, so that `verify` reaches the same verdict.
+fn despite_time_budget<T>(
+    stop: &AtomicBool,
+    over: &dyn Fn() -> bool,
+    review: impl Fn(Option<&AtomicBool>) -> Result<T, InternalError>,
+) -> Result<T, Failed> {
+    match caught(ENUMERATED_SEED, Vec::new, || review(Some(stop))) {
+        Err(Failed::Stopped) if over() => caught(ENUMERATED_SEED, Vec::new, || review(None)),
+        result => result,
+    }
+}
+
+/// Searches for a violation in the scenario exactly as given.
+fn search(plan: &Scenario, ask: &Ask, manner: Manner, work: &mut Work<'_>) -> Result<Proof, Failed> {
     let checks = if ask.statics { checks::all(plan) } else { Vec::new() };
     let terms = outage::terms(plan);
     let day = |faults| {
@@ -258,6 +293,8 @@ impl Search<'_, '_, '_> {
             quiet_day: QuietDay::all(&self.stages),
             next: Vec::new(),
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
+            caveats: Caveats::default(),
+            existing_problems: Vec::new(),
             scope: Scope {
                 faults: ask.faults,
                 kinds: ask.kinds.iter().map(|kind| kind.entry.name).collect(),

@@ -3,8 +3,9 @@
 use super::figures::{about, count, counted, length, listed};
 use super::page::{COLUMNS, Page, Tone, window};
 use super::text::Style;
-use super::{command, safe};
+use super::{caveats, command, safe};
 use crate::prove::advise::{Advice, Came, Needed};
+use crate::sim::outcome::Verdict;
 
 /// Apps named for one change; the others are counted.
 const APPS: usize = 8;
@@ -20,16 +21,26 @@ pub fn render(advice: &Advice, style: &Style) -> String {
 /// [`render`], for a window of so many columns.
 pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     let mut page = Page::within(window(columns), style.color);
-    let (tone, head) = match (advice.holds(), advice.changes.is_empty()) {
-        (true, true) => (Tone::Good, "✓ HOLDS without changes: ".to_owned()),
-        (true, false) => (Tone::Good, format!("✓ HOLDS with {}: ", counted(changes(advice).len() as u64, "change"))),
-        (false, true) => (Tone::Bad, "✗ NO FIX FOUND: ".to_owned()),
-        (false, false) => (Tone::Doubt, "? IMPROVED, but still failing: ".to_owned()),
+    let with_changes = match changes(advice).len() {
+        0 => "without changes".to_owned(),
+        count => format!("with {}", counted(count as u64, "change")),
+    };
+    let (tone, head) = match (advice.verdict, advice.changes.is_empty()) {
+        (Verdict::Holds, _) => (Tone::Good, format!("✓ HOLDS {with_changes}: ")),
+        (Verdict::Undecided, _) => (Tone::Doubt, format!("? UNDECIDED {with_changes}: ")),
+        (Verdict::Refuted, true) => (Tone::Bad, "✗ NO FIX FOUND: ".to_owned()),
+        (Verdict::Refuted, false) => (Tone::Doubt, "? IMPROVED, but still failing: ".to_owned()),
     };
     page.toned(tone, &head, &format!("{}, {}", advice.scenario.name, advice.strategy));
+    if let Some(objection) = advice.caveats.objection().filter(|_| advice.verdict == Verdict::Undecided) {
+        page.paragraph("  ", &objection);
+    }
     page.paragraph("  before: ", &told(&advice.before));
     if !advice.changes.is_empty() {
         page.paragraph("  after:  ", &told(&advice.after));
+    }
+    caveats::section(&mut page, &advice.caveats, &advice.existing_problems, advice.verdict);
+    if !advice.changes.is_empty() {
         page.heading("CHANGE", "most effective first");
     }
     for alike in changes(advice) {

@@ -1,11 +1,13 @@
 //! A comparison for a person at a terminal: the ranking, figures side by side, paired differences, mechanisms.
 
+use super::caveats;
 use super::figures::{count, counted, short_length, timed};
 use super::labels::Labels;
 use super::page::{COLUMNS, Page, Tone, window};
 use super::safe::{self, padded};
 use super::winner::{self, signed};
 use crate::prove::compare::{Comparison, Pair, Row};
+use crate::sim::outcome::Verdict;
 
 /// Fewest columns of a plan's name.
 const NAME: usize = 18;
@@ -50,6 +52,9 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
 }
 
 fn verdict(page: &mut Page, found: &Comparison, labels: &Labels<'_>) {
+    if found.verdict() == Verdict::Undecided {
+        page.toned(Tone::Doubt, "? UNDECIDED: ", "the gaps or assumptions below could change the ranking");
+    }
     page.toned(Tone::Head, &format!("{}: ", found.scenario.name), &winner::winner(found, &labels.own));
     for tie in &found.ties {
         page.paragraph("  ", &winner::tie(found, &labels.own, tie));
@@ -65,6 +70,7 @@ fn verdict(page: &mut Page, found: &Comparison, labels: &Labels<'_>) {
         found.model_version
     );
     page.paragraph("  ", &about);
+    caveats::section(page, &found.caveats, &found.existing_problems, found.verdict());
 }
 
 /// Tables with a row for each plan.

@@ -4,11 +4,15 @@ use super::figures::{about, count, counted, length};
 use crate::base::Version;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
-use crate::sim::outcome::{UpgradeResult, Verdict};
+use crate::sim::outcome::{Reason, UpgradeResult, Verdict};
 use crate::world::messages::fact::Fact;
 
 /// The finding without names: `nothing lost`, `41 of 1,204,331 requests lost`.
 pub fn finding(outcome: &Outcome) -> String {
+    let is_conclusive = outcome.verdict == Verdict::Undecided && outcome.reasons.iter().all(Reason::is_caveat);
+    if let Some(objection) = outcome.caveats.objection().filter(|_| is_conclusive) {
+        return objection;
+    }
     let mut parts = Vec::new();
     let requests = &outcome.requests;
     if requests.lost > 0 {

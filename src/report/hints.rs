@@ -1,5 +1,6 @@
 //! What to do next: one or two hints that follow from what was found.
 
+use super::{caveats, reasons};
 use crate::sim::Outcome;
 use crate::sim::outcome::{EtcdFigures, Requests, UpgradeResult, Verdict};
 use crate::world::messages::fact::Loss;
@@ -11,6 +12,9 @@ const MOST: usize = 2;
 pub(super) fn hints(outcome: &Outcome) -> Vec<String> {
     if !outcome.next.is_empty() {
         return outcome.next.clone();
+    }
+    if let Some(step) = caveats::next_step(&outcome.caveats).filter(|_| reasons::simulated(outcome).is_empty()) {
+        return vec![step.to_owned()];
     }
     let mut hints = Vec::new();
     stuck(outcome, &mut hints);

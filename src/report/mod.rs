@@ -60,6 +60,8 @@ mod bars;
 #[cfg(feature = "cli")]
 mod canvas;
 #[cfg(feature = "cli")]
+mod caveats;
+#[cfg(feature = "cli")]
 mod clients;
 #[cfg(feature = "cli")]
 mod command;

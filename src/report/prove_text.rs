@@ -3,7 +3,7 @@
 use super::figures::{count, counted, instant, length, timed};
 use super::page::{COLUMNS, Page, Tone, window};
 use super::text::Style;
-use super::{command, findings_text};
+use super::{caveats, command, findings_text};
 use crate::prove::Proof;
 use crate::prove::checks::NO_CLIENTS;
 use crate::prove::counterexample::Counterexample;
@@ -56,9 +56,9 @@ fn next(proof: &Proof) -> Vec<String> {
              much harm one fault may cause. The command at the end reproduces this failure."
         }
         (Verdict::Refuted, _) => "See CHECKS below for the problems found in the scenario itself.",
-        (Verdict::Undecided, _) => {
-            "To reach a verdict, run again with more --seeds, a longer --time-budget or a higher --bound."
-        }
+        (Verdict::Undecided, _) => caveats::next_step(&proof.caveats)
+            .filter(|_| proof.undecided.is_empty())
+            .unwrap_or("To reach a verdict, run again with more --seeds, a longer --time-budget or a higher --bound."),
         (Verdict::Holds, _) if proof.checks.iter().any(|look| look.rule == NO_CLIENTS) => {
             "The scenario sends no requests, so request loss was not tested. Add traffic to a workload as described \
              under CHECKS below."
@@ -85,6 +85,7 @@ fn verdict(page: &mut Page, proof: &Proof) {
     for missing in &proof.undecided {
         page.paragraph("  - ", missing);
     }
+    caveats::section(page, &proof.caveats, &proof.existing_problems, proof.verdict);
 }
 
 fn scope(proof: &Proof) -> String {

@@ -20,10 +20,16 @@ fn first(reasons: &[Reason]) -> Option<usize> {
     lost.or(if reasons.is_empty() { None } else { Some(0) })
 }
 
+/// The reasons that the simulation found. Gaps and assumptions come last, and are shown under the verdict instead.
+pub(super) fn simulated(outcome: &Outcome) -> &[Reason] {
+    &outcome.reasons[..outcome.reasons.partition_point(|reason| !reason.is_caveat())]
+}
+
 /// The section that explains the verdict.
 pub(super) fn why(page: &mut Page, outcome: &Outcome) {
-    let Some(first) = first(&outcome.reasons) else { return };
-    let more = match outcome.reasons.len() - 1 {
+    let reasons = simulated(outcome);
+    let Some(first) = first(reasons) else { return };
+    let more = match reasons.len() - 1 {
         0 => String::new(),
         1 => "(1 more reason under ALSO)".to_owned(),
         more => format!("({more} more reasons under ALSO)"),
@@ -37,8 +43,8 @@ pub(super) fn why(page: &mut Page, outcome: &Outcome) {
 
 /// The section of the other reasons; nothing where there is none.
 pub(super) fn others(page: &mut Page, outcome: &Outcome) {
-    let first = first(&outcome.reasons);
-    let others = outcome.reasons.iter().enumerate().filter(|(index, _)| Some(*index) != first);
+    let first = first(simulated(outcome));
+    let others = simulated(outcome).iter().enumerate().filter(|(index, _)| Some(*index) != first);
     let others: Vec<&Reason> = others.map(|(_, reason)| reason).collect();
     if others.is_empty() {
         return;

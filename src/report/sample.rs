@@ -60,6 +60,7 @@ pub(super) fn holds() -> Outcome {
         existing_problems: Vec::new(),
         verdict: Verdict::Holds,
         reasons: Vec::new(),
+        caveats: crate::sim::caveats::Caveats::default(),
         next: Vec::new(),
         upgrade: Upgrade {
             result: UpgradeResult::Completed,

@@ -5,13 +5,10 @@ use super::figures::{clock, counted, instant, length};
 use super::finding::finding;
 use super::page::{COLUMNS, Page, Tone, window};
 use super::safe::escaped;
-use super::{command, hints, losses, reasons, versions};
+use super::{caveats, command, hints, losses, reasons, versions};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::sim::outcome::{ApiFigures, UpgradeResult, Verdict};
-
-/// The most problems from before the upgrade that are printed under the verdict.
-const EXISTING_PROBLEMS_MAX: usize = 5;
 
 /// How the page looks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -106,12 +103,7 @@ fn verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     for fault in &outcome.never_struck {
         page.paragraph("  fault never injected: ", fault);
     }
-    for problem in outcome.existing_problems.iter().take(EXISTING_PROBLEMS_MAX) {
-        page.paragraph("  before the upgrade: ", problem);
-    }
-    if let more @ 1.. = outcome.existing_problems.len().saturating_sub(EXISTING_PROBLEMS_MAX) {
-        page.paragraph("  before the upgrade: ", &format!("{more} more problems are listed in the JSON result"));
-    }
+    caveats::section(page, &outcome.caveats, &outcome.existing_problems, outcome.verdict);
 }
 
 fn upgrade(page: &mut Page, outcome: &Outcome) {

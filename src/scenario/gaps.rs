@@ -7,7 +7,6 @@ use serde_json::{Value as Json, json};
 
 use super::lower::Lower;
 use super::schema::closed;
-use crate::config::printed::printed_value;
 use crate::config::{Item, Problem, Reader, code, nearest};
 
 /// Input that could not be simulated and could hide a violation. Unless it is accepted, the verdict cannot be `holds`.
@@ -27,10 +26,23 @@ pub struct Gap {
     pub accepted: bool,
 }
 
+impl Gap {
+    /// The location and the message.
+    pub(crate) fn summary(&self) -> String {
+        self.location.as_ref().map_or_else(|| self.message.clone(), |location| format!("{location}: {}", self.message))
+    }
+
+    /// The gap and both ways to resolve it, in one paragraph.
+    pub(crate) fn warning(&self) -> String {
+        let (summary, fix) = (self.summary(), self.fix.trim_end_matches('.'));
+        format!("{}. Fix: {fix}. Or accept it with --accept {}", summary.trim_end_matches('.'), self.id)
+    }
+}
+
 /// Reads the gaps, and marks those that `accept` names.
 pub(super) fn read(lower: &mut Lower<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
     let accept = root.optional("accept");
-    echo(lower, "accept", &accept);
+    lower.page.given("accept", &accept);
     let mut gaps: Vec<Gap> = root.optional("gap").tables().into_iter().map(|table| gap(lower, table)).collect();
     let known: BTreeSet<&str> = gaps.iter().map(|gap| gap.id.as_str()).collect();
     let accepted: BTreeSet<&str> = accept.items().iter().filter_map(|item| known_id(lower, item, &known)).collect();
@@ -40,22 +52,15 @@ pub(super) fn read(lower: &mut Lower<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
     gaps
 }
 
-/// Copies a key, if it is given, to the resolved scenario.
-fn echo(lower: &mut Lower<'_>, key: &str, item: &Item<'_>) {
-    if let Some(value) = item.value() {
-        lower.page.line(&format!("{key} = {}", printed_value(value)));
-    }
-}
-
 fn gap(lower: &mut Lower<'_>, mut reader: Reader<'_>) -> Gap {
     lower.page.header("[[gap]]");
     let [id, message, fix] = ["id", "message", "fix"].map(|key| {
         let item = reader.required(key);
-        echo(lower, key, &item);
+        lower.page.given(key, &item);
         item.string().unwrap_or_default().to_owned()
     });
     let location = reader.optional("location");
-    echo(lower, "location", &location);
+    lower.page.given("location", &location);
     reader.finish();
     Gap { id, message, fix, location: location.string().map(str::to_owned), accepted: false }
 }

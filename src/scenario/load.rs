@@ -1,10 +1,11 @@
 //! From a file, its overrides and a strategy's name to a scenario, or to all that is wrong.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 
 use super::lower::{self, Lowered};
-use super::{Limits, Own, foreign, presets, strategy};
+use super::{Limits, Own, assumed, foreign, presets, strategy};
 use crate::config::{
     Diagnostics, Key, Override, Place, Problem, Record, Severity, SourceId, Sources, Table, Value, ValueKind, mistakes,
     parse as parse_text, records, render, render_wrapped,
@@ -58,6 +59,34 @@ pub struct Scenario {
     pub(crate) layout: Arc<Layout>,
     /// Input that the import could not simulate.
     pub gaps: Vec<super::Gap>,
+    /// The values that the import chose and the user has not set since.
+    pub(crate) assumed: Vec<assumed::Assumed>,
+    /// Whether an assumption that would flip the verdict turns `holds` into `undecided`.
+    pub(crate) strict: bool,
+}
+
+impl Scenario {
+    /// This scenario with the gaps of these ids accepted, in addition to those that it already accepts.
+    ///
+    /// # Errors
+    /// If no gap has one of the ids.
+    pub fn accepting(self, ids: &[String]) -> Result<Scenario, Refused> {
+        if ids.is_empty() {
+            return Ok(self);
+        }
+        let accepted = self.gaps.iter().filter(|gap| gap.accepted).map(|gap| &gap.id);
+        let all: BTreeSet<&String> = accepted.chain(ids).collect();
+        let value = |id: &String| Value { kind: ValueKind::String(id.clone()), place: Place::Nowhere };
+        let all = ValueKind::Array(all.into_iter().map(value).collect());
+        let mut table = self.table.clone();
+        set(&mut table, "accept", all);
+        from_table(&self.name, table, &self.own).map(|changed| Scenario { warnings: self.warnings, ..changed })
+    }
+}
+
+fn set(table: &mut Table, key: &str, kind: ValueKind) {
+    table.entries.retain(|(known, _)| known.name != key);
+    table.entries.push((Key { name: key.to_owned(), place: Place::Nowhere }, Value { kind, place: Place::Nowhere }));
 }
 
 /// What a scenario may not have meant.
@@ -209,6 +238,7 @@ fn read(
     if let Some(name) = strategy {
         strategy::replace(&mut root, name, own, (&mut sources, &problems));
     }
+    assumed::forget_known(&mut root, Some(id));
     let lowered = lower::lower(&root, stem, own, &problems);
     if problems.has_errors() {
         return Err(Refused::of(sources, problems, &root));
@@ -224,6 +254,7 @@ fn read(
 pub fn from_table(name: &str, mut root: Table, own: &Own) -> Result<Scenario, Refused> {
     let (sources, problems) = (Sources::new(), Diagnostics::new());
     presets::expand(&mut root);
+    assumed::forget_known(&mut root, None);
     let lowered = lower::lower(&root, name, own, &problems);
     if problems.has_errors() {
         return Err(Refused { sources, problems });
@@ -256,6 +287,8 @@ fn scenario(lowered: Lowered, root: Table, own: &Own, warnings: Warnings) -> Sce
         table: root,
         presets: lowered.presets,
         gaps: lowered.gaps,
+        assumed: lowered.assumed,
+        strict: lowered.strict,
         resolved: lowered.resolved,
     }
 }
@@ -264,9 +297,7 @@ fn scenario(lowered: Lowered, root: Table, own: &Own, warnings: Warnings) -> Sce
 pub fn document(scenario: &Scenario) -> String {
     let mut table = scenario.table.clone();
     if table.get("name").is_none() {
-        let text = ValueKind::String(scenario.name.clone());
-        let value = Value { kind: text, place: Place::Nowhere };
-        table.entries.push((Key { name: "name".to_owned(), place: Place::Nowhere }, value));
+        set(&mut table, "name", ValueKind::String(scenario.name.clone()));
     }
     crate::config::printed::document(&table)
 }

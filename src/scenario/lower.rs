@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::assumed::{self, Assumed};
 use super::beside::{self, Beside};
 use super::cloud::{self, Cloud};
 use super::gaps::{self, Gap};
@@ -57,6 +58,8 @@ pub(super) struct Lowered {
     pub(super) limits: Limits,
     pub(super) presets: Vec<String>,
     pub(super) gaps: Vec<Gap>,
+    pub(super) assumed: Vec<Assumed>,
+    pub(super) strict: bool,
     pub(super) resolved: String,
 }
 
@@ -66,6 +69,9 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     let mut lower = Lower::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
     let (name, about) = lower.head(&mut reader, fallback);
+    let strict = reader.optional("strict");
+    lower.page.given("strict", &strict);
+    let strict = strict.bool().unwrap_or(false);
     let gaps = gaps::read(&mut lower, &mut reader);
     let cluster = cluster::read(&mut lower, &reader.required("cluster"));
     let pools = pool::read(&mut lower, &reader.optional("node_pool"));
@@ -109,6 +115,7 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     checks::report(&given, problems);
     let faults = fault::read(&mut lower, &reader.optional("fault"), &spec);
     let beside = beside::read(&mut lower, &reader.optional("actor"), &spec);
+    let assumed = assumed::read(&mut lower, &reader.optional(assumed::ASSUMED));
     reader.finish();
     let (spec, resolved) = (Arc::new(spec), lower.page.text().to_owned());
     let presets = lower.presets.into_iter().collect();
@@ -125,6 +132,8 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
         limits,
         presets,
         gaps,
+        assumed,
+        strict,
         resolved,
     }
 }

@@ -7,6 +7,7 @@
 mod apis;
 mod app;
 mod app_records;
+pub(crate) mod assumed;
 mod balancer_records;
 mod beside;
 mod budget;

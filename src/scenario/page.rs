@@ -2,6 +2,9 @@
 
 use std::fmt::Write;
 
+use crate::config::Item;
+use crate::config::printed::printed_value;
+
 /// Tables of TOML, in order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Page {
@@ -20,6 +23,13 @@ impl Page {
     /// One line.
     pub(super) fn line(&mut self, line: &str) {
         let _ = writeln!(self.text, "{line}");
+    }
+
+    /// A key as it was given; nothing if it was not.
+    pub(super) fn given(&mut self, key: &str, item: &Item<'_>) {
+        if let Some(value) = item.value() {
+            self.line(&format!("{key} = {}", printed_value(value)));
+        }
     }
 
     /// Several lines.

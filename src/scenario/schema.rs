@@ -33,6 +33,12 @@ pub fn schema() -> Json {
         "about": { "type": "string", "description": "A short description of the question that the scenario answers." },
         "accept": super::gaps::accept_schema(),
         "gap": super::gaps::schema(),
+        "assumed": super::assumed::schema(),
+        "strict": {
+            "type": "boolean",
+            "default": false,
+            "description": "Whether an assumption that would flip the verdict turns HOLDS into UNDECIDED (--strict).",
+        },
         "cluster": cluster(),
         "node_pool": { "type": "array", "items": pool() },
         "app": { "type": "object", "propertyNames": { "pattern": LABEL }, "additionalProperties": app() },

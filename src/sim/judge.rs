@@ -55,6 +55,7 @@ pub(super) fn outcome(
         existing_problems: run.existing_problems.to_vec(),
         verdict,
         reasons,
+        caveats: super::caveats::Caveats::default(),
         next: Vec::new(),
         upgrade: upgrade(scenario, run, ending),
         requests,

@@ -2,6 +2,7 @@
 
 mod actors;
 mod branch;
+pub mod caveats;
 #[cfg(test)]
 mod elisions;
 mod existing;
@@ -16,6 +17,7 @@ mod state;
 pub mod sweep;
 
 pub use branch::{Begun, Held};
+pub(crate) use existing::existing_problems;
 pub use follow::Calm;
 pub use outcome::Outcome;
 pub use simulation::{Finished, InternalError, Simulation, Watch, run, settles_within};

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::caveats::{ASSUMPTION, Caveats, GAP};
+
 /// The result of one simulated upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
@@ -36,6 +38,9 @@ pub struct Outcome {
     pub verdict: Verdict,
     /// The violated invariants, or the reasons why the verdict is undecided. Empty if the verdict is `holds`.
     pub reasons: Vec<Reason>,
+    /// The gaps and assumptions that limit the verdict.
+    #[serde(flatten)]
+    pub caveats: Caveats,
     /// Suggested fixes, one per line, each tested with this run's seed. Empty if no fixes were tested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
@@ -87,7 +92,7 @@ pub enum Verdict {
     Holds,
     /// The upgrade violated an invariant or missed its objective.
     Refuted,
-    /// A simulation limit was reached before a verdict.
+    /// A simulation limit was reached first, or a gap or assumption could hide a violation.
     Undecided,
 }
 
@@ -95,7 +100,8 @@ pub enum Verdict {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct Reason {
-    /// Name of the invariant, such as `no-exposure` or `etcd-quorum`, or `limit` for a simulation limit.
+    /// Name of the invariant, such as `no-exposure` or `etcd-quorum`. An undecided verdict has `limit` for a
+    /// simulation limit, `gap` or `assumption` instead.
     pub law: String,
     /// Time of the first violation, in seconds since the start of the run.
     pub at_s: f64,
@@ -103,6 +109,13 @@ pub struct Reason {
     pub message: String,
     /// The events that led to the violation, root cause first, one per line: `12.310 s pod web-7 was evicted`.
     pub cause: Vec<String>,
+}
+
+impl Reason {
+    /// Whether this is a gap or an assumption, rather than something that the simulation found.
+    pub fn is_caveat(&self) -> bool {
+        matches!(self.law.as_str(), GAP | ASSUMPTION)
+    }
 }
 
 /// The value of [`Reason::law`] when a simulation limit was reached.

@@ -159,7 +159,7 @@ impl Named for NamedWorld<'_> {
     }
 }
 
-/// Runs a scenario with one seed.
+/// Runs a scenario with one seed, exactly as written. Unlike [`Scenario::run`], it ignores gaps and assumptions.
 ///
 /// # Errors
 /// When the cluster could not be healthy, the simulator broke an invariant of its own, or the run was to stop.

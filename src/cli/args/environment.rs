@@ -22,7 +22,7 @@ const OVERRIDDEN_BY: [(&str, &str); 5] =
     [("quiet", "verbose"), ("verbose", "quiet"), ("write", "no_out"), ("no_out", "write"), ("no_out", "out")];
 
 /// Ids of the arguments that change the scenario.
-const SCENARIO_OPTIONS: [&str; 4] = ["to", "overrides", "strategy", "load"];
+const SCENARIO_OPTIONS: [&str; 5] = ["to", "overrides", "strategy", "load", "accept"];
 
 /// The arguments of this process.
 pub(crate) struct Parsed {
@@ -183,6 +183,10 @@ mod tests {
         for command in root.get_subcommands().chain([&root]) {
             for arg in command.get_arguments() {
                 let Some(long) = arg.get_long().filter(|long| options.contains(long)) else { continue };
+                // This one fails on any assumed value, so the variable for verdicts must not turn it on.
+                if (command.get_name(), long) == ("import", "strict") {
+                    continue;
+                }
                 let variable = format!("ROLLPROOF_{}", long.to_uppercase().replace('-', "_"));
                 assert_eq!(arg.get_env(), Some(variable.as_ref()), "{} --{long}", command.get_name());
             }

@@ -46,6 +46,14 @@ pub(crate) struct Plan {
     /// Multiply every client's request rate and stream count by this factor
     #[arg(long, env = "ROLLPROOF_LOAD", value_name = "FACTOR", value_parser = values::times, help_heading = SCENARIO)]
     pub(crate) load: Option<f64>,
+
+    /// Accept the gap with this id: it stays listed, but does not make the verdict UNDECIDED; can be repeated
+    #[arg(long, env = "ROLLPROOF_ACCEPT", value_name = "ID", value_delimiter = ',', help_heading = VERDICT)]
+    pub(crate) accept: Vec<String>,
+
+    /// Exit 3 (UNDECIDED) if the verdict depends on a value that the input does not give
+    #[arg(long, env = "ROLLPROOF_STRICT", value_parser = environment::switch(), help_heading = VERDICT)]
+    pub(crate) strict: bool,
 }
 
 /// `rollproof run`.

@@ -12,10 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::batch::{Crew, Failed, Work};
+use super::batch::{Crew, Failed, Work, caught};
+use super::review::Review;
+use super::search::ENUMERATED_SEED;
 use crate::scenario::{self, Scenario};
-use crate::sim::MODEL_VERSION;
-use crate::sim::outcome::{LIMIT, ScenarioId};
+use crate::sim::caveats::Caveats;
+use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
+use crate::sim::{self, MODEL_VERSION};
 use crate::world::ids::AppId;
 use crate::world::messages::fact::Loss;
 use remedies::Change;
@@ -96,6 +99,14 @@ pub struct Advice {
     pub model_version: String,
     /// The strategy's name.
     pub strategy: String,
+    /// The verdict on the scenario with the changes.
+    pub verdict: Verdict,
+    /// The gaps and assumptions that limit the result.
+    #[serde(flatten)]
+    pub caveats: Caveats,
+    /// Problems that the cluster had before the upgrade.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub existing_problems: Vec<String>,
     /// What the plan comes to as it is.
     pub before: Came,
     /// What it comes to with the changes.
@@ -113,9 +124,9 @@ pub struct Advice {
 }
 
 impl Advice {
-    /// Whether the plan holds with the changes, or as it is.
+    /// Whether [`Advice::verdict`] is `holds`.
     pub fn holds(&self) -> bool {
-        self.after.failing == 0
+        self.verdict == Verdict::Holds
     }
 }
 
@@ -151,7 +162,10 @@ fn came(tried: &Tried, seeds: &[u64]) -> Came {
 /// When a run could not come to its end.
 pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<Advice, Failed> {
     let crew = Crew::new(work)?;
-    let mut search = Search { plan, keep: &asked.keep, trials: Trials::new(plan, &crew, EVENTS) };
+    let stop = Some(crew.stop());
+    let review = caught(ENUMERATED_SEED, Vec::new, || Review::new(plan, ENUMERATED_SEED, stop))?;
+    let basis = review.basis(plan);
+    let mut search = Search { plan: &basis, keep: &asked.keep, trials: Trials::new(&basis, &crew, EVENTS) };
     crew.tell("testing the unchanged scenario", 0, 0);
     let mut seeds: Vec<u64> = (1..=asked.seeds.clamp(1, FIRST_SEEDS)).collect();
     let most = match asked.events {
@@ -185,9 +199,15 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
     if let Some(better) = search.given_back(&changes, &after, &all)? {
         (changes, after) = better;
     }
-    let document = search.trials.changed(&changes).map_or_else(String::new, |plan| scenario::document(&plan));
+    let changed = Trials::new(plan, &crew, 0).changed(&changes);
     let needed = search.weighed(changes, &seeds)?;
-    Ok(Advice { document, ..search.advice((&before, &after), needed, &all) })
+    let mut advice = search.advice((&before, &after), needed, &all);
+    let advised = review.basis(changed.as_ref().unwrap_or(plan));
+    advice.caveats = caught(ENUMERATED_SEED, Vec::new, || review.caveats(&advised, advice.verdict, stop))?;
+    advice.verdict = advice.caveats.verdict(advice.verdict);
+    advice.existing_problems = sim::existing_problems(&basis, ENUMERATED_SEED);
+    advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
+    Ok(advice)
 }
 
 /// The first thing to do about a run that did not hold, tried on the same seed, within a second: the changes, and whether
@@ -222,6 +242,9 @@ impl Search<'_, '_, '_, '_> {
             scenario: ScenarioId { name: self.plan.name.clone(), hash: self.plan.hash.clone() },
             model_version: MODEL_VERSION.to_owned(),
             strategy: self.plan.strategy.name().to_owned(),
+            verdict: if after.failing.is_empty() { Verdict::Holds } else { Verdict::Refuted },
+            caveats: Caveats::default(),
+            existing_problems: Vec::new(),
             before: came(before, seeds),
             after: came(after, seeds),
             remains: after.problems.iter().map(|problem| self.remains(problem, after)).collect(),

@@ -8,7 +8,7 @@ use crate::prove::Proof;
 use crate::report::figures::timed;
 use crate::report::hints::hints;
 use crate::sim::Outcome;
-use crate::sim::outcome::Reason;
+use crate::sim::outcome::{Reason, Verdict};
 
 /// The line of the catalogue.
 pub static FORMAT: Format = Format {
@@ -64,9 +64,9 @@ fn proven(proof: &Proof) -> Vec<TestCase> {
         case
     };
     let mut cases: Vec<TestCase> = proof.stages.iter().map(stage).collect();
-    if !proof.undecided.is_empty() {
+    if proof.verdict == Verdict::Undecided {
         let mut open = TestCaseStatus::non_success(NonSuccessKind::Error);
-        open.set_message(proof.undecided.join("; "));
+        open.set_message(proof.open_questions().map(|(_, message)| message).collect::<Vec<_>>().join("; "));
         let mut case = TestCase::new("proof reaches a verdict", open);
         case.set_classname(class.as_str());
         cases.push(case);

@@ -5,7 +5,9 @@ use crate::prove::Proof;
 use crate::report::figures::{count, instant, length, timed};
 use crate::report::hints::hints;
 use crate::report::safe::escaped;
+use crate::report::{caveats, reasons};
 use crate::sim::Outcome;
+use crate::sim::caveats::Caveats;
 use crate::sim::outcome::Verdict;
 
 /// The line of the catalogue.
@@ -52,19 +54,28 @@ fn run(outcome: &Outcome) -> Vec<String> {
     for (cause, lost) in &requests.by_cause {
         row(&format!("Lost: {}", text(cause)), count(*lost));
     }
-    if !outcome.reasons.is_empty() {
+    lines.extend(scope(&outcome.caveats, outcome.verdict));
+    let reasons = reasons::simulated(outcome);
+    if !reasons.is_empty() {
         lines.push(String::new());
     }
     let told = |reason: &crate::sim::outcome::Reason| {
         let head = format!("- **{}** at {}: {}", text(&reason.law), instant(reason.at_s), text(&reason.message));
         [vec![head], chain(&reason.cause)].concat()
     };
-    lines.extend(outcome.reasons.iter().take(REASONS_MAX).flat_map(told));
-    if let Some(more) = outcome.reasons.len().checked_sub(REASONS_MAX).filter(|more| *more > 0) {
+    lines.extend(reasons.iter().take(REASONS_MAX).flat_map(told));
+    if let Some(more) = reasons.len().checked_sub(REASONS_MAX).filter(|more| *more > 0) {
         lines.push(format!("- and {more} more"));
     }
     lines.extend(next(&hints(outcome)));
     lines
+}
+
+/// The gaps and assumptions as a list, after an empty line.
+fn scope(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
+    let paragraphs = caveats::paragraphs(caveats, verdict);
+    let items = paragraphs.iter().map(|(label, paragraph)| format!("- **{label}**: {}", text(paragraph)));
+    paragraphs.first().map(|_| String::new()).into_iter().chain(items).collect()
 }
 
 /// The causes of a reason, each below the one before it.
@@ -104,6 +115,7 @@ fn proven(proof: &Proof) -> Vec<String> {
         format!("| {faults} | {} | {} | {} |", stage.method.name(), count(tally.runs), count(tally.refuted))
     }));
     lines.extend(proof.undecided.iter().map(|why| format!("- {}", text(why))));
+    lines.extend(scope(&proof.caveats, proof.verdict));
     if let Some(found) = &proof.counterexample {
         lines
             .extend([String::new(), format!("- **{}** violated with seed {}", text(&found.law), found.plans_own.seed)]);

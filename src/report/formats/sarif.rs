@@ -26,7 +26,8 @@ fn render(found: Found<'_>, origin: Origin<'_>) -> Option<String> {
             let law = |found: &crate::prove::counterexample::Counterexample| {
                 result(&found.law, &proof.finding, &found.chain, origin)
             };
-            proof.counterexample.iter().map(law).collect()
+            let open = proof.open_questions().map(|(rule, message)| result(rule, &message, &[], origin));
+            proof.counterexample.iter().map(law).chain(open).collect()
         }
     };
     let driver = json!({

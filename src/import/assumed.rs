@@ -1,0 +1,115 @@
+//! Writes `[assumed]`, which lists the guessed values whose effect on the verdict is tested.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use super::room;
+use super::sheet::{Origin, Row, Table, quoted};
+use crate::config::printed::printed_value;
+use crate::config::{Diagnostics, Sources, Value, ValueKind, parse};
+
+const HEAD: &str = "
+# Assumptions that are tested with worse values. An entry stops applying once you
+# change the value above. If an assumed value is correct, delete its entry.
+[assumed]
+";
+/// A scenario's defaults for keys that the import leaves out.
+const DEFAULT_START_UP: &str = "start_up = { uniform = [\"500ms\", \"2s\"] }";
+const DEFAULT_CONNECTIONS: &str = "connections = \"new\", idempotent = true";
+/// The topic of each guessed row of a workload.
+const WORKLOAD_ROWS: [(&str, &str); 4] = [
+    ("load-balancer", "load_balancer.preset"),
+    ("pre-stop", "pre_stop"),
+    ("sigterm", "on_sigterm"),
+    ("start-up", "start_up"),
+];
+
+/// The quoted names of the subjects, by topic and then by the assumed keys and values.
+#[derive(Default)]
+struct Entries(BTreeMap<&'static str, BTreeMap<String, Vec<String>>>);
+
+impl Entries {
+    fn add(&mut self, topic: &'static str, values: String, subject: Option<String>) {
+        self.0.entry(topic).or_default().entry(values).or_default().extend(subject);
+    }
+
+    /// Sizes from an instance type and a tool's default count are facts, so only the estimates of `room` count.
+    fn add_pool(&mut self, pool: &Table) {
+        let estimated = |key, reason| row(pool, key).filter(|row| row.origin == Origin::guess(reason)).map(assignment);
+        let name = row(pool, "name").map(|row| row.value.clone());
+        if let Some(count) = estimated("count", room::ESTIMATED_COUNT) {
+            self.add("node-count", count, name.clone());
+        }
+        if let [Some(cpu), Some(memory)] = ["cpu", "memory"].map(|key| estimated(key, room::ESTIMATED_SIZE)) {
+            self.add("node-size", format!("{cpu}, {memory}"), name);
+        }
+    }
+
+    fn add_workload(&mut self, name: &str, app: &Table) {
+        for (topic, key) in WORKLOAD_ROWS {
+            if let Some(row) = guessed(app, key) {
+                self.add(topic, assignment(row), Some(quoted(name)));
+            }
+        }
+        let mut has_clients = app.has("router");
+        for row in app.rows.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
+            let Some(group) = row.key.strip_prefix("traffic.") else { continue };
+            let subject = Some(quoted(&format!("{name}/{group}")));
+            has_clients = true;
+            if let Some(rps) = field(row, "rps") {
+                self.add("request-rate", format!("rps = {rps}"), subject.clone());
+            }
+            if field(row, "connections").is_none() {
+                self.add("keep-alive", DEFAULT_CONNECTIONS.to_owned(), subject);
+            }
+        }
+        if has_clients && !app.has("start_up") {
+            self.add("start-up", DEFAULT_START_UP.to_owned(), Some(quoted(name)));
+        }
+    }
+}
+
+/// The table as text, to follow `tables`. Empty if nothing was assumed.
+pub(super) fn text(tables: &[Table]) -> String {
+    let mut entries = Entries::default();
+    for table in tables {
+        if let Some(name) = table.header.strip_prefix("[app.").and_then(|rest| rest.strip_suffix(']')) {
+            entries.add_workload(name, table);
+        } else if table.header == "[[node_pool]]" {
+            entries.add_pool(table);
+        } else if let Some(name) = guessed(table, "name").filter(|_| table.header == "[strategy]") {
+            entries.add("strategy", assignment(name), None);
+        }
+    }
+    let mut text = if entries.0.is_empty() { String::new() } else { HEAD.to_owned() };
+    let entry = |(values, subjects): (&String, &Vec<String>)| match subjects.is_empty() {
+        true => format!("{{ {values} }}"),
+        false => format!("{{ {values}, of = {} }}", super::sheet::list(subjects.iter().cloned())),
+    };
+    for (topic, of_topic) in &entries.0 {
+        let _ = writeln!(text, "{topic} = [{}]", of_topic.iter().map(entry).collect::<Vec<_>>().join(", "));
+    }
+    text
+}
+
+fn row<'t>(table: &'t Table, key: &str) -> Option<&'t Row> {
+    table.rows.iter().find(|row| row.key == key)
+}
+
+fn guessed<'t>(table: &'t Table, key: &str) -> Option<&'t Row> {
+    row(table, key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
+}
+
+/// `key = value`, with only the last part of a dotted key.
+fn assignment(row: &Row) -> String {
+    format!("{} = {}", row.key.rsplit('.').next().unwrap_or_default(), row.value)
+}
+
+/// A value in a row's inline table, as TOML.
+fn field(row: &Row, key: &str) -> Option<String> {
+    let mut sources = Sources::new();
+    let id = sources.add("row", &format!("row = {}", row.value));
+    let parsed = parse(&sources, id, &Diagnostics::new());
+    let Value { kind: ValueKind::Table(table), .. } = parsed.get("row")? else { return None };
+    table.get(key).map(printed_value)
+}

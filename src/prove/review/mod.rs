@@ -1,0 +1,257 @@
+//! Applies a scenario's gaps and assumptions to the final verdict.
+//!
+//! [`sim::run`] judges a scenario exactly as written, and so do the runs inside a proof, an advice search and a
+//! comparison. Around them, a review does two things:
+//!
+//! - If a violation is caused only by assumed infrastructure, the command simulates benign infrastructure instead, and
+//!   reports that as an assumption.
+//! - If there is no violation, one run for each topic tests whether a plausible worse value would cause one.
+
+mod variants;
+mod wording;
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
+
+use crate::base::Span;
+use crate::observe::trace::Trace;
+use crate::scenario::Scenario;
+use crate::scenario::assumed::{Assumed, Topic};
+use crate::sim::caveats::{Assumption, Caveats, Coverage};
+use crate::sim::outcome::{Reason, Verdict};
+use crate::sim::{self, Finished, InternalError, Outcome, Watch};
+use crate::world::messages::fact::Fact;
+
+/// The topics whose assumed values may be to blame for a violation.
+const INFRASTRUCTURE: [Topic; 3] = [Topic::LoadBalancer, Topic::NodeSize, Topic::NodeCount];
+/// The number of seeds on which benign infrastructure must hold, so that different timing alone does not explain it.
+const BENIGN_SEEDS: u64 = 3;
+/// A pod that stays unscheduled for longer than this lacks a node; a scheduler failover is shorter. An estimate.
+const PENDING_MAX: Span = Span::secs(30);
+
+/// Runs one seed like [`sim::run`], and applies the scenario's gaps and assumptions to the verdict.
+///
+/// A scenario with assumptions takes extra runs, whose number does not depend on the number of workloads.
+///
+/// # Errors
+/// As [`sim::run`].
+pub fn run(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, InternalError> {
+    let mut finished = sim::run(plan, seed, watch)?;
+    let review = Review::after(plan, &finished, watch.stop)?;
+    let basis = review.basis(plan);
+    if review.excuse.is_some() {
+        finished = sim::run(&basis, seed, watch)?;
+    }
+    let outcome = &mut finished.outcome;
+    outcome.caveats = review.caveats(&basis, outcome.verdict, watch.stop)?;
+    outcome.verdict = outcome.caveats.verdict(outcome.verdict);
+    if outcome.verdict == Verdict::Undecided {
+        let reason = |(law, message): (&str, String)| Reason { law: law.to_owned(), at_s: 0.0, message, cause: vec![] };
+        outcome.reasons.extend(outcome.caveats.blockers().map(reason));
+    }
+    Ok(finished)
+}
+
+/// Which of a scenario's assumptions have to be replaced before it is judged.
+pub(super) struct Review {
+    seed: u64,
+    excuse: Option<Excuse>,
+}
+
+/// A violation that does not occur with benign values for `topics`.
+struct Excuse {
+    topics: Vec<Topic>,
+    trial: Trial,
+}
+
+/// A run with the less favourable values of a topic.
+struct Trial {
+    /// The subjects whose values differ.
+    changed: BTreeSet<String>,
+    /// `None` if the values could not be simulated.
+    outcome: Option<Outcome>,
+}
+
+impl Review {
+    /// A review that replaces nothing.
+    pub(super) const fn unchanged(seed: u64) -> Review {
+        Review { seed, excuse: None }
+    }
+
+    /// Reviews a scenario on one seed. Simulates nothing unless the scenario assumes infrastructure.
+    pub(super) fn new(plan: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Review, InternalError> {
+        let first = match plan.assumed.iter().any(|assumed| INFRASTRUCTURE.contains(&assumed.topic)) {
+            true => attempt(plan, seed, Watch { stop, ..Watch::default() })?,
+            false => None,
+        };
+        first.map_or(Ok(Review::unchanged(seed)), |first| Review::after(plan, &first, stop))
+    }
+
+    /// Reviews a scenario on the seed of a run that has finished.
+    fn after(plan: &Scenario, first: &Finished, stop: Option<&AtomicBool>) -> Result<Review, InternalError> {
+        let seed = first.outcome.seed;
+        let suspects = if first.outcome.verdict == Verdict::Refuted { suspects(plan, first, stop)? } else { vec![] };
+        let together = (suspects.len() > 1).then_some(suspects.as_slice());
+        for topics in suspects.chunks(1).chain(together) {
+            let Some(variants::Variant { plan: Ok(benign), changed }) = variants::benign(plan, topics) else {
+                continue;
+            };
+            if always_holds(&benign, seed, stop)? {
+                let trial = Trial { changed, outcome: Some(first.outcome.clone()) };
+                return Ok(Review { seed, excuse: Some(Excuse { topics: topics.to_vec(), trial }) });
+            }
+        }
+        Ok(Review::unchanged(seed))
+    }
+
+    /// Whether the review replaces assumed infrastructure.
+    pub(super) const fn replaces_infrastructure(&self) -> bool {
+        self.excuse.is_some()
+    }
+
+    /// The scenario to simulate in place of `plan`.
+    pub(super) fn basis<'p>(&self, plan: &'p Scenario) -> Cow<'p, Scenario> {
+        let benign = self.excuse.as_ref().and_then(|excuse| variants::benign(plan, &excuse.topics)?.plan.ok());
+        benign.map_or(Cow::Borrowed(plan), Cow::Owned)
+    }
+
+    /// Lists the gaps and assumptions of `basis`, and tests the assumptions if the `simulated` verdict is `holds`.
+    pub(super) fn caveats(
+        &self,
+        basis: &Scenario,
+        simulated: Verdict,
+        stop: Option<&AtomicBool>,
+    ) -> Result<Caveats, InternalError> {
+        let mut assumptions = Vec::new();
+        for entries in basis.assumed.chunk_by(|one, next| one.topic == next.topic) {
+            let topic = entries[0].topic;
+            if let Some(excuse) = self.excuse.as_ref().filter(|excuse| excuse.topics.contains(&topic)) {
+                assumptions.extend(entries.iter().map(|assumed| excuse.trial.assumption(assumed, true)));
+            } else if simulated == Verdict::Holds {
+                let trial = Trial::of_worse(basis, topic, self.seed, stop)?;
+                assumptions.extend(entries.iter().map(|assumed| trial.assumption(assumed, false)));
+            } else {
+                assumptions.extend(entries.iter().map(untested));
+            }
+        }
+        let served: BTreeSet<_> =
+            basis.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect();
+        let coverage = Coverage { workloads: basis.spec.apps.iter().count(), with_clients: served.len() };
+        Ok(Caveats { gaps: basis.gaps.clone(), assumptions, coverage, strict: basis.strict })
+    }
+}
+
+impl Trial {
+    fn of_worse(plan: &Scenario, topic: Topic, seed: u64, stop: Option<&AtomicBool>) -> Result<Trial, InternalError> {
+        let Some(worse) = variants::worse(plan, topic) else {
+            return Ok(Trial { changed: BTreeSet::new(), outcome: None });
+        };
+        let finished = match &worse.plan {
+            Ok(plan) => attempt(plan, seed, Watch { stop, ..Watch::default() })?,
+            Err(_) => None,
+        };
+        Ok(Trial { changed: worse.changed, outcome: finished.map(|finished| finished.outcome) })
+    }
+
+    /// What the trial shows about one entry. Harm is attributed to the subjects whose own workload suffers it; if there
+    /// are none, any changed subject may be the cause.
+    fn assumption(&self, assumed: &Assumed, is_benign: bool) -> Assumption {
+        let harmless = || Assumption { flips_verdict: Some(false), ..untested(assumed) };
+        let mut subjects: Vec<&String> = assumed.of.iter().filter(|name| self.changed.contains(*name)).collect();
+        if subjects.is_empty() {
+            return harmless();
+        }
+        let condition = wording::condition(assumed, is_benign);
+        let outcome = match &self.outcome {
+            Some(outcome) if outcome.verdict == Verdict::Holds => return harmless(),
+            Some(outcome) => outcome,
+            None => {
+                let consequence = Some(format!("{condition}, the scenario cannot be simulated"));
+                return Assumption { consequence, ..untested(assumed) };
+            }
+        };
+        let at_risk = outcome.requests.by_app.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0);
+        let mut affected: BTreeSet<&str> = at_risk.map(|(name, _)| name.as_str()).collect();
+        let is_per_workload = !matches!(assumed.topic, Topic::Strategy | Topic::NodeCount | Topic::NodeSize);
+        let suffers = |subject: &String| affected.contains(wording::workload(subject));
+        if is_per_workload && self.changed.iter().any(suffers) {
+            subjects.retain(|subject| suffers(subject));
+            affected = subjects.iter().map(|subject| wording::workload(subject)).collect();
+        }
+        let Some(first) = subjects.first() else { return harmless() };
+        let affected: Vec<String> = affected.into_iter().map(str::to_owned).collect();
+        Assumption {
+            message: wording::message(assumed, &subjects, is_benign),
+            flips_verdict: Some(true),
+            consequence: Some(format!("{condition}, {}", wording::harm(outcome, &affected))),
+            option: wording::option(assumed.topic, first),
+            affected,
+            ..untested(assumed)
+        }
+    }
+}
+
+fn untested(assumed: &Assumed) -> Assumption {
+    Assumption {
+        id: assumed.topic.id(),
+        message: wording::message(assumed, &Vec::from_iter(&assumed.of), false),
+        of: assumed.of.clone(),
+        flips_verdict: None,
+        consequence: None,
+        affected: Vec::new(),
+        option: wording::option(assumed.topic, assumed.of.first().map_or("NAME", String::as_str)),
+    }
+}
+
+/// Runs a scenario that the user did not write, whose failure must not cost them the verdict. Returns `None` if it
+/// cannot be simulated, and an error only if it was stopped.
+fn attempt(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Option<Finished>, InternalError> {
+    match sim::run(plan, seed, watch) {
+        Ok(finished) => Ok(Some(finished)),
+        Err(stopped @ InternalError::Stopped { .. }) => Err(stopped),
+        Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => Ok(None),
+    }
+}
+
+fn always_holds(plan: &Scenario, first_seed: u64, stop: Option<&AtomicBool>) -> Result<bool, InternalError> {
+    for seed in (0..BENIGN_SEEDS).map(|offset| first_seed.wrapping_add(offset)) {
+        let finished = attempt(plan, seed, Watch { stop, ..Watch::default() })?;
+        if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// The assumed infrastructure that may have caused the violation in `run`. Nodes are suspects only if a pod lacked
+/// one: otherwise more nodes would merely change the order of evictions, and could hide a flaw of the workload.
+fn suspects(plan: &Scenario, run: &Finished, stop: Option<&AtomicBool>) -> Result<Vec<Topic>, InternalError> {
+    let mut suspects = INFRASTRUCTURE.to_vec();
+    suspects.retain(|topic| plan.assumed.iter().any(|assumed| assumed.topic == *topic));
+    if suspects.iter().any(|topic| *topic != Topic::LoadBalancer) {
+        let lacked_nodes = match &run.trace {
+            Some(trace) => had_pending_pod(trace),
+            None => attempt(plan, run.outcome.seed, Watch { trace: true, stop, progress: None })?
+                .and_then(|traced| traced.trace)
+                .is_some_and(|trace| had_pending_pod(&trace)),
+        };
+        suspects.retain(|topic| lacked_nodes || *topic == Topic::LoadBalancer);
+    }
+    Ok(suspects)
+}
+
+/// Whether a pod that was created during the run stayed unscheduled for longer than [`PENDING_MAX`].
+fn had_pending_pod(trace: &Trace) -> bool {
+    let mut waiting = BTreeMap::new();
+    for record in &trace.records {
+        if let Fact::PodCreated { pod } = record.fact {
+            waiting.insert(pod, record.at);
+        } else if let Fact::PodBound { pod, .. } | Fact::PodGone { pod } = record.fact
+            && waiting.remove(&pod).is_some_and(|created| record.at.since(created) > PENDING_MAX)
+        {
+            return true;
+        }
+    }
+    waiting.into_values().any(|created| trace.end.since(created) > PENDING_MAX)
+}

@@ -1,0 +1,145 @@
+//! Scenarios in which the assumed values of one topic are replaced, for all workloads at once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::base::Span;
+use crate::config::{Table, Value, ValueKind};
+use crate::prove::edit;
+use crate::scenario::assumed::Topic;
+use crate::scenario::{self, Refused, Scenario};
+use crate::world::spec::AppSpec;
+
+/// The start-up time of a slow server, such as a JVM with a warm-up; an estimate.
+const SLOW_START_UP: Span = Span::secs(60);
+/// The upper end of the default start-up time. A probe that allows no more than this leaves no slower value to test.
+const USUAL_START_UP: Span = Span::secs(2);
+/// How many times busier than assumed a workload may plausibly be; an estimate.
+const BUSIER: i64 = 10;
+/// How many times more or larger nodes the real cluster may plausibly have; an estimate.
+const MORE_CAPACITY: i64 = 2;
+/// The connection draining timeout that AWS applies when draining is enabled.
+const DRAINING: &str = "300s";
+/// The preset that drops requests most readily: a Classic ELB has no connection draining by default.
+const CUTTING_PRESET: &str = "elb-classic";
+/// The preset for an unknown load balancer, which causes no failure of its own.
+const NEUTRAL_PRESET: &str = "generic";
+
+/// A scenario with other values in place of the assumed ones.
+pub(super) struct Variant {
+    pub(super) plan: Result<Scenario, Refused>,
+    /// The subjects whose values were replaced.
+    pub(super) changed: BTreeSet<String>,
+}
+
+/// The tool that a cluster may plausibly be upgraded with instead of `strategy`.
+pub(super) fn other_strategy(strategy: &str) -> &'static str {
+    match strategy {
+        "eks-managed" => "eks-managed-minimal",
+        "eks-auto" | "eksctl" | "karpenter-drift" => "eks-managed",
+        "gke-surge" => "gke-blue-green",
+        "gke-autopilot" => "gke-surge",
+        "aks-rolling" => "aks-blue-green",
+        "kubeadm" => "kubespray",
+        _ => "kubeadm",
+    }
+}
+
+/// Replaces the assumed values of `topic` by plausible worse ones. `None` if there are none.
+pub(super) fn worse(plan: &Scenario, topic: Topic) -> Option<Variant> {
+    let apps: BTreeMap<&str, &AppSpec> = plan.spec.apps.iter().map(|app| (app.name.as_str(), app)).collect();
+    // The import sizes a cluster to be two thirds full, so this leaves no spare capacity.
+    let full = |capacity: i64| capacity - capacity / 3;
+    variant(plan, &[topic], |topic, name, table| match topic {
+        Topic::Strategy => {
+            table.entries.retain(|(key, _)| matches!(key.name.as_str(), "hops" | "hop_nodes"));
+            set_text(table, "name", other_strategy(plan.strategy.name()))
+        }
+        Topic::NodeCount | Topic::NodeSize => scale(table, topic, full),
+        Topic::LoadBalancer => set_text(table, "preset", CUTTING_PRESET),
+        Topic::PreStop => set_text(table, "pre_stop", "0s"),
+        Topic::Sigterm => set_text(table, "on_sigterm", "exit"),
+        Topic::StartUp => {
+            let slowest = apps.get(name).map(|app| slowest_start_up(app)).filter(|time| *time > USUAL_START_UP);
+            slowest.is_some_and(|time| set_text(table, "start_up", &time.to_string()))
+        }
+        Topic::KeepAlive => {
+            edit::set(table, "idempotent", Value { kind: ValueKind::Bool(false), ..edit::number(0) });
+            set_text(table, "connections", "kept-alive")
+        }
+        Topic::RequestRate => scale(table, topic, |rps| rps.saturating_mul(BUSIER)),
+    })
+}
+
+/// Replaces the assumed infrastructure of `topics` by one that is less likely to cause a violation. `None` if there is
+/// none.
+pub(super) fn benign(plan: &Scenario, topics: &[Topic]) -> Option<Variant> {
+    variant(plan, topics, |topic, _, table| match topic {
+        Topic::NodeCount | Topic::NodeSize => scale(table, topic, |capacity| capacity.saturating_mul(MORE_CAPACITY)),
+        Topic::LoadBalancer => {
+            let is_known = ["draining", "on_down"].iter().any(|key| table.get(key).is_some());
+            if is_known || has_text(table, "preset", NEUTRAL_PRESET) {
+                return false;
+            }
+            set_text(table, "on_down", "keep");
+            set_text(table, "draining", DRAINING)
+        }
+        Topic::Strategy | Topic::PreStop | Topic::Sigterm | Topic::StartUp | Topic::KeepAlive | Topic::RequestRate => {
+            false
+        }
+    })
+}
+
+/// Applies `change`, which returns whether it changed the table, to each subject of an assumption about `topics`. The
+/// variant keeps the identity, the objective and the list of assumptions of `plan`.
+fn variant(plan: &Scenario, topics: &[Topic], change: impl Fn(Topic, &str, &mut Table) -> bool) -> Option<Variant> {
+    let assumed = |topic: Topic| plan.assumed.iter().filter(move |entry| entry.topic == topic);
+    topics.iter().flat_map(|topic| assumed(*topic)).next()?;
+    let (mut root, mut changed) = (plan.table.clone(), BTreeSet::new());
+    for &topic in topics {
+        let names: BTreeSet<&String> = assumed(topic).flat_map(|entry| &entry.of).collect();
+        for (name, table) in topic.subjects(&mut root) {
+            if names.contains(&name) && change(topic, &name, table) {
+                changed.insert(name);
+            }
+        }
+    }
+    changed.first()?;
+    let varied = scenario::from_table(&plan.name, root, &plan.own).map(|mut varied| {
+        varied.hash.clone_from(&plan.hash);
+        varied.objective.clone_from(&plan.objective);
+        varied.assumed.clone_from(&plan.assumed);
+        varied
+    });
+    Some(Variant { plan: varied, changed })
+}
+
+/// A container that started more slowly than its startup or liveness probe allows would never run at all.
+fn slowest_start_up(app: &AppSpec) -> Span {
+    let Some(probe) = app.startup.as_ref().or(app.liveness.as_ref()) else { return SLOW_START_UP };
+    let retries = probe.period.as_nanos().saturating_mul(probe.failures.saturating_sub(1).into());
+    let allowed = Span::nanos(probe.initial_delay.as_nanos().saturating_add(retries));
+    SLOW_START_UP.min(allowed.saturating_sub(Span::secs(1)))
+}
+
+fn has_text(table: &Table, key: &str, text: &str) -> bool {
+    table.get(key).is_some_and(|value| value.kind == edit::text(text).kind)
+}
+
+/// Returns whether the value changed.
+fn set_text(table: &mut Table, key: &str, text: &str) -> bool {
+    let differs = !has_text(table, key, text);
+    edit::set(table, key, edit::text(text));
+    differs
+}
+
+/// Applies `factor` to the topic's integer values. Returns whether one changed.
+fn scale(table: &mut Table, topic: Topic, factor: impl Fn(i64) -> i64) -> bool {
+    let mut differs = false;
+    for key in topic.keys() {
+        if let Some(Value { kind: ValueKind::Integer(number), .. }) = table.get_mut(key) {
+            differs |= factor(*number) != *number;
+            *number = factor(*number);
+        }
+    }
+    differs
+}

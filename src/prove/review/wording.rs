@@ -1,0 +1,95 @@
+//! Describes an assumption, the worse value that was tested, and what happened with it.
+
+use super::variants::other_strategy;
+use crate::scenario::assumed::{Assumed, Topic};
+use crate::sim::Outcome;
+use crate::sim::outcome::UpgradeResult;
+
+/// The most names that a sentence lists.
+const NAMES_MAX: usize = 3;
+
+/// The workload of a subject; a client group is written as `workload/group`.
+pub(super) fn workload(subject: &str) -> &str {
+    subject.split_once('/').map_or(subject, |(workload, _)| workload)
+}
+
+fn names(all: &[impl AsRef<str>]) -> String {
+    let mut names: Vec<&str> = all.iter().map(|name| workload(name.as_ref())).collect();
+    names.dedup();
+    match names.split_at_checked(NAMES_MAX) {
+        Some((first, more @ [_, ..])) => format!("{} and {} more", first.join(", "), more.len()),
+        Some(_) | None => names.join(", "),
+    }
+}
+
+/// The assumed value of the topic's key at `index`, without quotes.
+fn value(assumed: &Assumed, index: usize) -> &str {
+    assumed.values.get(index).map_or("", |(_, value)| value.trim_matches('"'))
+}
+
+/// What was assumed of `subjects`. If `is_benign`, the benign value was simulated instead of the scenario's.
+pub(super) fn message(assumed: &Assumed, subjects: &[&String], is_benign: bool) -> String {
+    let (names, first) = (names(subjects), value(assumed, 0));
+    match assumed.topic {
+        Topic::Strategy => format!("The upgrade strategy is {first}"),
+        Topic::NodeCount if is_benign => format!("Node pool {names} has twice the estimated {first} nodes"),
+        Topic::NodeCount => format!("Node pool {names} has {first} nodes"),
+        Topic::NodeSize => {
+            let (twice, memory) = (if is_benign { "twice the estimated " } else { "" }, value(assumed, 1));
+            format!("Each node of pool {names} has {twice}{first}m CPU and {memory}Mi memory")
+        }
+        Topic::LoadBalancer if is_benign => format!("The load balancer of {names} has connection draining enabled"),
+        Topic::LoadBalancer => format!("The load balancer of {names} behaves like preset `{first}`"),
+        Topic::PreStop => format!("Terminating pods of {names} keep serving for {first}"),
+        Topic::Sigterm if first == "exit" => format!("Pods of {names} exit immediately on SIGTERM"),
+        Topic::Sigterm => format!("Pods of {names} finish in-flight requests on SIGTERM"),
+        Topic::StartUp => format!("Pods of {names} start serving within seconds"),
+        Topic::KeepAlive => format!("Clients of {names} open a new connection for each request"),
+        Topic::RequestRate => format!("Each client group of {names} sends {first} requests per second"),
+    }
+}
+
+/// The worse value, as the start of a sentence.
+pub(super) fn condition(assumed: &Assumed, is_benign: bool) -> String {
+    match assumed.topic {
+        Topic::Strategy => return format!("With {}", other_strategy(value(assumed, 0))),
+        Topic::NodeCount | Topic::NodeSize if is_benign => "With the estimate",
+        Topic::NodeCount => "With a third fewer nodes",
+        Topic::NodeSize => "With nodes that are a third smaller",
+        Topic::LoadBalancer if is_benign => "Without it",
+        Topic::LoadBalancer => "With a Classic ELB without connection draining",
+        Topic::PreStop => "If they stop immediately",
+        Topic::Sigterm => "If they exit immediately",
+        Topic::StartUp => "If they need up to 60 s",
+        Topic::KeepAlive => "With non-idempotent requests on keep-alive connections",
+        Topic::RequestRate => "At 10 times that rate",
+    }
+    .to_owned()
+}
+
+/// What goes wrong in a run that does not hold, as the end of a sentence.
+pub(super) fn harm(outcome: &Outcome, affected: &[String]) -> String {
+    match (outcome.upgrade.result, affected, outcome.reasons.first()) {
+        (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
+            "the upgrade does not complete".to_owned()
+        }
+        (UpgradeResult::Completed, [], Some(reason)) => format!("the `{}` check does not pass", reason.law),
+        (UpgradeResult::Completed, ..) => format!("{} can drop requests", names(affected)),
+    }
+}
+
+/// The option that sets the real value for `subject`.
+pub(super) fn option(topic: Topic, subject: &str) -> String {
+    let clients = || subject.replacen('/', ".traffic.", 1);
+    match topic {
+        Topic::Strategy => "--strategy NAME".to_owned(),
+        Topic::NodeCount => format!("--set node_pool.{subject}.count=N"),
+        Topic::NodeSize => format!("--set node_pool.{subject}.cpu=CPU --set node_pool.{subject}.memory=MEMORY"),
+        Topic::LoadBalancer => format!("--set app.{subject}.load_balancer.preset=PRESET"),
+        Topic::PreStop => format!("--set app.{subject}.pre_stop=TIME"),
+        Topic::Sigterm => format!("--set app.{subject}.on_sigterm=exit|close-idle|drain"),
+        Topic::StartUp => format!("--set app.{subject}.start_up=TIME"),
+        Topic::KeepAlive => format!("--set app.{}.connections=new|kept-alive", clients()),
+        Topic::RequestRate => format!("--set app.{}.rps=N", clients()),
+    }
+}

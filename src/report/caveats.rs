@@ -1,0 +1,88 @@
+//! The lines under a verdict that state its scope: gaps, assumptions and problems that predate the upgrade.
+
+use super::figures::counted;
+use super::page::Page;
+use crate::sim::caveats::{Assumption, Caveats, Coverage};
+use crate::sim::outcome::Verdict;
+
+/// The most problems from before the upgrade that are printed.
+const EXISTING_PROBLEMS_MAX: usize = 5;
+/// The most ids of gaps that are printed where the gaps do not decide the verdict.
+const GAP_IDS_MAX: usize = 5;
+
+/// The next step after a verdict that is undecided because of its caveats.
+pub(super) fn next_step(caveats: &Caveats) -> Option<&'static str> {
+    caveats.objection()?;
+    Some(match caveats.open_gaps().next() {
+        Some(_) => "Close each gap listed above, or accept it with --accept ID, and run the command again.",
+        None => "Set the real value of each assumption listed above, or run the command without --strict.",
+    })
+}
+
+/// Prints the scope of a verdict.
+pub(super) fn section(page: &mut Page, caveats: &Caveats, existing_problems: &[String], verdict: Verdict) {
+    for note in notes(caveats, verdict) {
+        page.paragraph("  ", &note);
+    }
+    for problem in existing_problems.iter().take(EXISTING_PROBLEMS_MAX) {
+        page.paragraph("  before the upgrade: ", problem);
+    }
+    if let more @ 1.. = existing_problems.len().saturating_sub(EXISTING_PROBLEMS_MAX) {
+        page.paragraph("  before the upgrade: ", &format!("{more} more problems are listed in the JSON result"));
+    }
+    for gap in caveats.open_gaps().filter(|_| verdict != Verdict::Refuted) {
+        page.paragraph("GAP      ", &gap.summary());
+        page.paragraph("         Fix: ", &gap.fix);
+        page.paragraph("         ", &format!("Or accept it with --accept {}", gap.id));
+    }
+    for gap in caveats.gaps.iter().filter(|gap| gap.accepted && verdict != Verdict::Refuted) {
+        page.paragraph("ACCEPTED ", &gap.summary());
+    }
+    for assumption in &caveats.assumptions {
+        let Some(consequence) = &assumption.consequence else { continue };
+        page.paragraph("ASSUMED  ", &format!("{}. {consequence}.", assumption.message));
+        page.paragraph("         ", &assumption.option);
+    }
+}
+
+/// Labelled paragraphs for a report that does its own layout.
+pub(super) fn paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
+    let open = caveats.open_gaps().map(|gap| ("Gap", gap.warning()));
+    let accepted = caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.summary()));
+    let assumed = caveats.assumptions.iter().filter_map(Assumption::warning).map(|warning| ("Assumed", warning));
+    let notes = notes(caveats, verdict).into_iter().map(|note| ("Scope", note));
+    open.chain(accepted).chain(assumed).chain(notes).collect()
+}
+
+/// One line each on the assumptions that do not flip the verdict, the coverage, and gaps that do not decide it.
+fn notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
+    let mut notes = Vec::new();
+    let quiet = caveats.assumptions.iter().filter(|assumption| assumption.consequence.is_none());
+    let mut topics: Vec<&str> = quiet.map(|assumption| assumption.id).collect();
+    topics.dedup();
+    if let Some(strategy) = topics.iter_mut().find(|topic| **topic == "strategy") {
+        *strategy = "strategy (set it with --strategy)";
+    }
+    if !topics.is_empty() {
+        notes.push(format!("assumed: {}", topics.join(", ")));
+    }
+    match caveats.coverage {
+        Coverage { workloads: 1.., with_clients: 0 } => {
+            notes.push("no requests are judged, because no workload has clients".to_owned());
+        }
+        // Whoever writes a scenario by hand knows which workloads have clients.
+        Coverage { workloads, with_clients } if with_clients < workloads && !caveats.assumptions.is_empty() => {
+            notes.push(format!(
+                "requests are judged for {with_clients} of {workloads} workloads; the rest have no clients"
+            ));
+        }
+        Coverage { .. } => {}
+    }
+    if verdict == Verdict::Refuted && !caveats.gaps.is_empty() {
+        let ids: Vec<&str> = caveats.gaps.iter().take(GAP_IDS_MAX).map(|gap| gap.id.as_str()).collect();
+        let more = if caveats.gaps.len() > GAP_IDS_MAX { " and more" } else { "" };
+        let gaps = counted(caveats.gaps.len() as u64, "gap");
+        notes.push(format!("{gaps} in the input could hide more violations: {}{more}", ids.join(", ")));
+    }
+    notes
+}

@@ -1,0 +1,214 @@
+//! `[assumed]`: the values that an import chose because the input did not give them.
+//!
+//! Each entry repeats the assumed values and names the workloads, client groups or node pools that have them. An entry
+//! applies to one of these only until that value is edited or overridden.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value as Json, json};
+
+use super::lower::Lower;
+use super::schema::closed;
+use crate::config::printed::printed_value;
+use crate::config::{Item, Place, Reader, SourceId, Table, Value, ValueKind};
+
+/// The key of the table in a scenario.
+pub(crate) const ASSUMED: &str = "assumed";
+/// The key of an entry that names its subjects.
+const OF: &str = "of";
+/// The name of the only subject of [`Topic::Strategy`].
+const STRATEGY: &str = "strategy";
+
+/// What an assumption is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Topic {
+    Strategy,
+    NodeCount,
+    NodeSize,
+    LoadBalancer,
+    PreStop,
+    Sigterm,
+    StartUp,
+    KeepAlive,
+    RequestRate,
+}
+
+impl Topic {
+    pub(crate) const ALL: [Topic; 9] = [
+        Topic::Strategy,
+        Topic::NodeCount,
+        Topic::NodeSize,
+        Topic::LoadBalancer,
+        Topic::PreStop,
+        Topic::Sigterm,
+        Topic::StartUp,
+        Topic::KeepAlive,
+        Topic::RequestRate,
+    ];
+
+    /// The key in `[assumed]`, and the `id` in JSON.
+    pub(crate) const fn id(self) -> &'static str {
+        match self {
+            Topic::Strategy => "strategy",
+            Topic::NodeCount => "node-count",
+            Topic::NodeSize => "node-size",
+            Topic::LoadBalancer => "load-balancer",
+            Topic::PreStop => "pre-stop",
+            Topic::Sigterm => "sigterm",
+            Topic::StartUp => "start-up",
+            Topic::KeepAlive => "keep-alive",
+            Topic::RequestRate => "request-rate",
+        }
+    }
+
+    /// The keys of a subject's table that hold the assumed values.
+    pub(crate) const fn keys(self) -> &'static [&'static str] {
+        match self {
+            Topic::Strategy => &["name"],
+            Topic::NodeCount => &["count"],
+            Topic::NodeSize => &["cpu", "memory"],
+            Topic::LoadBalancer => &["preset"],
+            Topic::PreStop => &["pre_stop"],
+            Topic::Sigterm => &["on_sigterm"],
+            Topic::StartUp => &["start_up"],
+            Topic::KeepAlive => &["connections", "idempotent"],
+            Topic::RequestRate => &["rps"],
+        }
+    }
+
+    /// Every table that can hold these keys, with the name that `of` gives it.
+    pub(crate) fn subjects(self, root: &mut Table) -> Vec<(String, &mut Table)> {
+        match self {
+            Topic::Strategy => child(root, STRATEGY).map(|table| (STRATEGY.to_owned(), table)).into_iter().collect(),
+            Topic::NodeCount | Topic::NodeSize => {
+                let pools = root.get_mut("node_pool").and_then(array).into_iter().flatten().filter_map(table);
+                pools.filter_map(|pool| Some((string(pool.get("name")?)?.to_owned(), pool))).collect()
+            }
+            Topic::PreStop | Topic::Sigterm | Topic::StartUp => children(root, "app").collect(),
+            Topic::LoadBalancer => {
+                children(root, "app").filter_map(|(name, app)| Some((name, child(app, "load_balancer")?))).collect()
+            }
+            Topic::KeepAlive | Topic::RequestRate => children(root, "app")
+                .flat_map(|(name, app)| {
+                    children(app, "traffic").map(move |(group, it)| (format!("{name}/{group}"), it))
+                })
+                .collect(),
+        }
+    }
+}
+
+/// One entry of `[assumed]`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Assumed {
+    pub(crate) topic: Topic,
+    /// Each key with its assumed value, as TOML.
+    pub(crate) values: Vec<(&'static str, String)>,
+    /// Names of subjects; see [`Topic::subjects`]. Never empty.
+    pub(crate) of: Vec<String>,
+}
+
+fn table(value: &mut Value) -> Option<&mut Table> {
+    let ValueKind::Table(table) = &mut value.kind else { return None };
+    Some(table)
+}
+
+fn array(value: &mut Value) -> Option<&mut Vec<Value>> {
+    let ValueKind::Array(items) = &mut value.kind else { return None };
+    Some(items)
+}
+
+fn string(value: &Value) -> Option<&str> {
+    let ValueKind::String(text) = &value.kind else { return None };
+    Some(text)
+}
+
+fn child<'t>(parent: &'t mut Table, key: &str) -> Option<&'t mut Table> {
+    table(parent.get_mut(key)?)
+}
+
+/// The named tables in `parent.key`.
+fn children<'t>(parent: &'t mut Table, key: &'static str) -> impl Iterator<Item = (String, &'t mut Table)> {
+    let entries = child(parent, key).into_iter().flat_map(|table| &mut table.entries);
+    entries.filter_map(|(key, value)| Some((key.name.clone(), table(value)?)))
+}
+
+/// Removes the assumptions whose value the user has set. A value from any source other than `file` is an override,
+/// and counts as set even if it equals the assumed one. Malformed entries are left for [`read`] to report.
+pub(super) fn forget_known(root: &mut Table, file: Option<SourceId>) {
+    let Some(mut assumed) = child(root, ASSUMED).cloned() else { return };
+    let is_override = |value: &Value| matches!((value.place, file), (Place::At(from, _), Some(file)) if from != file);
+    for topic in Topic::ALL {
+        let Some(entries) = assumed.get_mut(topic.id()).and_then(array) else { continue };
+        let subjects: BTreeMap<String, &mut Table> = topic.subjects(root).into_iter().collect();
+        entries.retain_mut(|entry| {
+            let Some(entry) = table(entry) else { return true };
+            let values: Vec<Option<String>> =
+                topic.keys().iter().map(|key| entry.get(key).map(printed_value)).collect();
+            let is_unchanged = |name: &str| {
+                subjects.get(name).is_some_and(|subject| {
+                    topic.keys().iter().zip(&values).all(|(key, assumed)| match (subject.get(key), assumed) {
+                        (Some(value), Some(assumed)) => !is_override(value) && printed_value(value) == *assumed,
+                        (None, _) | (_, None) => true,
+                    })
+                })
+            };
+            match entry.get_mut(OF).and_then(array) {
+                Some(names) => {
+                    names.retain(|name| string(name).is_none_or(is_unchanged));
+                    !names.is_empty()
+                }
+                None => topic != Topic::Strategy || is_unchanged(STRATEGY),
+            }
+        });
+    }
+    assumed.entries.retain_mut(|(_, entries)| array(entries).is_none_or(|entries| !entries.is_empty()));
+    if let Some(table) = child(root, ASSUMED) {
+        *table = assumed;
+    }
+}
+
+/// Reads the table, in the order of [`Topic::ALL`].
+pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<Assumed> {
+    let Some(mut reader) = item.table() else { return Vec::new() };
+    lower.page.header("[assumed]");
+    let mut all = Vec::new();
+    for topic in Topic::ALL {
+        let entries = reader.optional(topic.id());
+        lower.page.given(topic.id(), &entries);
+        all.extend(entries.tables().into_iter().map(|reader| entry(topic, reader)));
+    }
+    reader.finish();
+    all
+}
+
+fn entry(topic: Topic, mut reader: Reader<'_>) -> Assumed {
+    let values = topic.keys().iter().filter_map(|key| Some((*key, printed_value(reader.required(key).value()?))));
+    let values = values.collect();
+    let of = match topic == Topic::Strategy {
+        true => vec![STRATEGY.to_owned()],
+        false => reader.required(OF).items().iter().filter_map(Item::string).map(str::to_owned).collect(),
+    };
+    reader.finish();
+    Assumed { topic, values, of }
+}
+
+/// The JSON Schema of `[assumed]`.
+pub(super) fn schema() -> Json {
+    let of = "The workloads, client groups (WORKLOAD/GROUP) or node pools that have the assumed value.";
+    let of = json!({ "type": "array", "items": { "type": "string" }, "description": of });
+    let entries = |topic: Topic| {
+        let value = |key: &&'static str| (*key, json!({ "description": format!("The assumed value of `{key}`.") }));
+        let mut keys: Vec<(&str, Json)> = topic.keys().iter().map(value).collect();
+        keys.extend((topic != Topic::Strategy).then(|| (OF, of.clone())));
+        let required: Vec<&str> = keys.iter().map(|(key, _)| *key).collect();
+        let entry = closed(keys.into_iter().collect(), &required);
+        let description = format!("The assumed values of `{}`.", topic.keys().join("` and `"));
+        (topic.id().to_owned(), json!({ "type": "array", "items": entry, "description": description }))
+    };
+    let mut schema = closed(Json::Object(Topic::ALL.into_iter().map(entries).collect::<Map<_, _>>()), &[]);
+    schema["description"] = json!(
+        "Values that an import chose because the input did not give them. An entry stops applying once its value is \
+         edited or overridden."
+    );
+    schema
+}

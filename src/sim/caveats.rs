@@ -1,0 +1,102 @@
+//! The scope of a verdict: the input that was not simulated, and the values that were assumed.
+
+use serde::Serialize;
+
+use super::outcome::Verdict;
+use crate::scenario::Gap;
+
+/// The value of [`Reason::law`](super::outcome::Reason::law) for a gap that is not accepted.
+pub const GAP: &str = "gap";
+/// The value of [`Reason::law`](super::outcome::Reason::law) for an assumption that fails a strict scenario.
+pub const ASSUMPTION: &str = "assumption";
+
+/// What a verdict does not cover, and what it takes for granted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct Caveats {
+    /// Input that could not be simulated. A gap that is not accepted turns `holds` into `undecided`.
+    pub gaps: Vec<Gap>,
+    /// Values that the input did not give.
+    pub assumptions: Vec<Assumption>,
+    /// The number of workloads whose requests are judged.
+    pub coverage: Coverage,
+    /// Whether an assumption that would flip the verdict turns `holds` into `undecided`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub strict: bool,
+}
+
+/// The number of workloads whose requests are judged.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct Coverage {
+    /// Number of workloads in the scenario.
+    pub workloads: usize,
+    /// Number of workloads that receive requests from simulated clients.
+    pub with_clients: usize,
+}
+
+/// A value that the input did not give.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct Assumption {
+    /// The topic: `strategy`, `node-count`, `node-size`, `load-balancer`, `pre-stop`, `sigterm`, `start-up`,
+    /// `keep-alive` or `request-rate`. Several assumptions may share one.
+    pub id: &'static str,
+    /// What was assumed. The wording may change between releases.
+    pub message: String,
+    /// The workloads, client groups (`app/group`) or node pools that it applies to, or `strategy`.
+    pub of: Vec<String>,
+    /// Whether the verdict would not be `holds` with a plausible worse value. Null if that was not tested, because the
+    /// upgrade fails anyway or the worse value could not be simulated.
+    pub flips_verdict: Option<bool>,
+    /// What happens with the worse value, or that it could not be simulated. Null if there is no reason for doubt.
+    pub consequence: Option<String>,
+    /// The workloads that are at risk of dropping requests with the worse value.
+    pub affected: Vec<String>,
+    /// The command-line option that sets the real value.
+    pub option: String,
+}
+
+impl Assumption {
+    /// The assumption, its consequence and its option in one paragraph; `None` if it does not affect the verdict.
+    pub fn warning(&self) -> Option<String> {
+        let consequence = self.consequence.as_ref()?;
+        Some(format!("{}. {consequence}. Set the real value with {}", self.message, self.option))
+    }
+}
+
+impl Caveats {
+    /// The gaps that are not accepted.
+    pub fn open_gaps(&self) -> impl Iterator<Item = &Gap> {
+        self.gaps.iter().filter(|gap| !gap.accepted)
+    }
+
+    /// Why the verdict cannot be `holds`, in a few words; `None` if it can.
+    pub fn objection(&self) -> Option<String> {
+        match (self.open_gaps().count(), self.failed_assumptions().count()) {
+            (0, 0) => None,
+            (0, 1) => Some("no violation found, but 1 assumption could hide one (--strict)".to_owned()),
+            (0, count) => Some(format!("no violation found, but {count} assumptions could hide one (--strict)")),
+            (1, _) => Some("no violation found, but 1 gap in the input could hide one".to_owned()),
+            (count, _) => Some(format!("no violation found, but {count} gaps in the input could hide one")),
+        }
+    }
+
+    /// The final verdict, given that of the simulation.
+    pub(crate) fn verdict(&self, simulated: Verdict) -> Verdict {
+        if simulated == Verdict::Holds && self.objection().is_some() { Verdict::Undecided } else { simulated }
+    }
+
+    /// [`GAP`] or [`ASSUMPTION`] and a description, for each item that keeps the verdict from being `holds`.
+    pub(crate) fn blockers(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let gaps = self.open_gaps().map(|gap| (GAP, gap.warning()));
+        gaps.chain(self.failed_assumptions().map(|warning| (ASSUMPTION, warning)))
+    }
+
+    fn failed_assumptions(&self) -> impl Iterator<Item = String> {
+        self.assumptions.iter().filter(|_| self.strict).filter_map(Assumption::warning)
+    }
+}
