@@ -58,11 +58,12 @@ pub(super) fn paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static s
 fn notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let mut notes = Vec::new();
     let quiet = caveats.assumptions.iter().filter(|assumption| assumption.consequence.is_none());
-    let mut topics: Vec<&str> = quiet.map(|assumption| assumption.id).collect();
+    let topic = |assumption: &Assumption| match assumption.values.get("name") {
+        Some(name) => format!("{} {} (change with --strategy)", assumption.id, name.trim_matches('"')),
+        None => assumption.id.to_owned(),
+    };
+    let mut topics: Vec<String> = quiet.map(topic).collect();
     topics.dedup();
-    if let Some(strategy) = topics.iter_mut().find(|topic| **topic == "strategy") {
-        *strategy = "strategy (set it with --strategy)";
-    }
     if !topics.is_empty() {
         notes.push(format!("assumed: {}", topics.join(", ")));
     }
@@ -70,7 +71,7 @@ fn notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
         Coverage { workloads: 1.., with_clients: 0 } => {
             notes.push("no requests are judged, because no workload has clients".to_owned());
         }
-        // Whoever writes a scenario by hand knows which workloads have clients.
+        // The author of a handwritten scenario knows which workloads have clients.
         Coverage { workloads, with_clients } if with_clients < workloads && !caveats.assumptions.is_empty() => {
             notes.push(format!(
                 "requests are judged for {with_clients} of {workloads} workloads; the rest have no clients"

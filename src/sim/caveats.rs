@@ -1,5 +1,7 @@
 //! The scope of a verdict: the input that was not simulated, and the values that were assumed.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 
 use super::outcome::Verdict;
@@ -47,6 +49,8 @@ pub struct Assumption {
     pub id: &'static str,
     /// What was assumed. The wording may change between releases.
     pub message: String,
+    /// The scenario keys and the values that the import gave them, as TOML.
+    pub values: BTreeMap<&'static str, String>,
     /// The workloads, client groups (`app/group`) or node pools that it applies to, or `strategy`.
     pub of: Vec<String>,
     /// Whether the verdict would not be `holds` with a plausible worse value. Null if that was not tested, because the

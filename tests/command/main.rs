@@ -22,3 +22,4 @@ mod prove_command;
 mod rare;
 mod released;
 mod result_schema;
+mod scope;

@@ -196,6 +196,7 @@ fn untested(assumed: &Assumed) -> Assumption {
     Assumption {
         id: assumed.topic.id(),
         message: wording::message(assumed, &Vec::from_iter(&assumed.of), false),
+        values: assumed.values.iter().cloned().collect(),
         of: assumed.of.clone(),
         flips_verdict: None,
         consequence: None,

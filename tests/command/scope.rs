@@ -1,0 +1,306 @@
+//! A verdict states its scope: gaps, assumptions, `--accept` and `--strict`.
+
+use std::path::PathBuf;
+
+use rollproof::scenario;
+use rollproof::sim::outcome::Verdict;
+use serde_json::{Value as Json, json};
+
+use crate::common;
+
+/// A scenario that holds: two replicas on two nodes, with a PodDisruptionBudget.
+const PLAN: &str = r#"
+schema = 1
+name = "plan"
+cluster.version = { from = "1.33.0", to = "1.34.0" }
+cluster.control_plane.replicas = 1
+strategy.name = "kubeadm"
+node_pool = [{ name = "workers", count = 2 }]
+app.web = { replicas = 2, pdb = { min_available = 1 } }
+objective.laws = ["completion"]
+"#;
+
+const GAP: &str = r#"
+[[gap]]
+id = "unrendered"
+message = "the overlay was not rendered"
+fix = "render it first"
+location = "overlay/kustomization.yaml:1"
+"#;
+
+/// The arguments of a quick search, by command.
+const SEARCHES: [&[&str]; 3] = [
+    &["prove", "--faults", "0", "--bound", "0.5", "--confidence", "0.6"],
+    &["advise", "--seeds", "1"],
+    &["compare", "--vary", "app.web.replicas=2,3", "--seeds", "1"],
+];
+
+/// A Deployment with a preStop sleep and a Service; `extra` holds further fields of its container.
+fn workload(name: &str, extra: &str) -> String {
+    format!(
+        "---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{name: {name}}}
+spec:
+  replicas: 3
+  selector: {{matchLabels: {{app: {name}}}}}
+  template:
+    metadata: {{labels: {{app: {name}}}}}
+    spec:
+      containers:
+      - name: server
+        image: nginx
+        lifecycle: {{preStop: {{sleep: {{seconds: 10}}}}}}
+        readinessProbe: {{tcpSocket: {{port: 80}}, periodSeconds: 5}}
+        {extra}
+---
+apiVersion: v1
+kind: Service
+metadata: {{name: {name}}}
+spec: {{selector: {{app: {name}}}, ports: [{{port: 80}}]}}
+"
+    )
+}
+
+fn budget(name: &str) -> String {
+    format!(
+        "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {{name: {name}}}\n\
+         spec: {{maxUnavailable: 1, selector: {{matchLabels: {{app: {name}}}}}}}\n"
+    )
+}
+
+/// A temporary directory with one input file.
+struct Input {
+    home: tempfile::TempDir,
+    file: &'static str,
+}
+
+/// The exit code and the output of a command. `text` is stdout and stderr, with single spaces between words.
+struct Ran {
+    code: i32,
+    stdout: String,
+    text: String,
+}
+
+impl Ran {
+    fn json(&self) -> Json {
+        serde_json::from_str(&self.stdout).expect("valid JSON")
+    }
+
+    /// The assumptions with this id.
+    fn assumptions(&self, id: &str) -> Vec<Json> {
+        let all = self.json()["assumptions"].as_array().expect("an array").clone();
+        all.into_iter().filter(|assumption| assumption["id"] == id).collect()
+    }
+}
+
+impl Input {
+    fn new(file: &'static str, text: &str) -> Input {
+        let home = tempfile::tempdir().expect("a temporary directory");
+        std::fs::write(home.path().join(file), text).expect("the file is written");
+        Input { home, file }
+    }
+
+    /// Runs `command` on the input file, with more `options`.
+    fn run(&self, command: &[&str], options: &[&str]) -> Ran {
+        self.execute(&[&command[..1], &[self.file], &command[1..], options].concat(), &[])
+    }
+
+    fn execute(&self, arguments: &[&str], variables: &[(&str, &str)]) -> Ran {
+        let mut command = common::rollproof();
+        command.args(arguments).envs(variables.iter().copied()).current_dir(self.home.path());
+        let output = command.output().expect("the command starts");
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        let all = format!("{stdout} {}", String::from_utf8_lossy(&output.stderr));
+        let text = all.split_whitespace().collect::<Vec<_>>().join(" ");
+        Ran { code: output.status.code().expect("an exit code"), stdout, text }
+    }
+
+    /// A file of the only result in the directory `out`.
+    fn result(&self, out: &str, file: &str) -> PathBuf {
+        let results = self.home.path().join(out).join("plan").read_dir().expect("a result was written");
+        results.flatten().map(|entry| entry.path().join(file)).find(|path| path.exists()).expect("the file exists")
+    }
+}
+
+#[test]
+fn an_open_gap_makes_every_command_undecided_until_it_is_accepted() {
+    let input = Input::new("plan.toml", &format!("{PLAN}{GAP}"));
+    for command in SEARCHES.into_iter().chain([&["run"][..]]) {
+        let ran = input.run(command, &[]);
+        assert_eq!(ran.code, 3, "{}", ran.text);
+        assert!(ran.stdout.starts_with("? UNDECIDED"), "{}", ran.text);
+        for part in ["overlay/kustomization.yaml:1: the overlay was", "render it first", "--accept unrendered"] {
+            assert!(ran.text.contains(part), "{part}: {}", ran.text);
+        }
+        let accepted = input.run(command, &["--accept", "unrendered", "-o", "json"]);
+        assert_eq!(accepted.code, 0, "{}", accepted.text);
+        assert_eq!(accepted.json()["gaps"][0]["accepted"], true);
+        assert_eq!(accepted.json()["assumptions"], json!([]));
+    }
+}
+
+#[test]
+fn a_gap_is_accepted_by_flag_variable_or_key_and_an_unknown_id_is_an_error() {
+    let other = GAP.replace("unrendered", "terraform");
+    let input = Input::new("plan.toml", &format!("accept = [\"terraform\"]{PLAN}{GAP}{other}"));
+    assert_eq!(input.run(&["run"], &[]).code, 3);
+    let ran = input.execute(&["run", "plan.toml"], &[("ROLLPROOF_ACCEPT", "unrendered")]);
+    assert!(ran.code == 0 && ran.text.contains("rollproof run plan.toml --accept unrendered"), "{}", ran.text);
+    let ran = input.run(&["run"], &["--accept", "unrendred"]);
+    assert!(ran.code == 2 && ran.text.contains("did you mean `unrendered`?"), "{}", ran.text);
+}
+
+#[test]
+fn gaps_survive_the_resolved_scenario_and_apply_in_the_library() {
+    let plan = scenario::parse("plan", &format!("{PLAN}{GAP}"), &[], None).expect("a valid scenario");
+    assert_eq!(plan.run(1).expect("it runs").verdict, Verdict::Undecided);
+    let accepted = plan.accepting(&["unrendered".to_owned()]).expect("a known id");
+    assert_eq!(accepted.run(1).expect("it runs").verdict, Verdict::Holds);
+    let again = scenario::parse("plan", scenario::resolved(&accepted), &[], None).expect("a valid scenario");
+    assert_eq!(again.gaps, accepted.gaps);
+}
+
+#[test]
+fn a_gap_does_not_hide_a_violation_and_a_baseline_does_not_hide_a_gap() {
+    let input = Input::new("plan.toml", &format!("{PLAN}{GAP}"));
+    let blocked = ["--set", "app.web.pdb.min_available=2"];
+    let ran = input.run(&["run"], &blocked);
+    assert!(ran.code == 1 && ran.text.contains("1 gap in the input could hide more"), "{}", ran.text);
+    let prove = [SEARCHES[0], &blocked, &["--fail-fast", "--baseline", "baseline.json"]].concat();
+    assert_eq!(input.run(&prove, &["--update-baseline"]).code, 0);
+    assert_eq!(input.run(&prove, &[]).code, 3);
+    assert_eq!(input.run(&prove, &["--accept", "unrendered"]).code, 0);
+}
+
+#[test]
+fn no_report_format_shows_a_pass_for_an_open_gap() {
+    let input = Input::new("plan.toml", &format!("{PLAN}{GAP}"));
+    for command in [&["run"], SEARCHES[0]] {
+        assert_eq!(input.run(command, &["--write", "markdown,junit,sarif", "--out", command[0]]).code, 3);
+        let read = |file| std::fs::read_to_string(input.result(command[0], file)).expect("the report exists");
+        assert!(read("summary.md").contains("undecided") && read("summary.md").contains("--accept unrendered"));
+        assert!(!read("junit.xml").contains("failures=\"0\" errors=\"0\""), "{}", read("junit.xml"));
+        let sarif: Json = serde_json::from_str(&read("result.sarif")).expect("valid JSON");
+        assert_eq!(sarif["runs"][0]["results"][0]["ruleId"], "gap");
+    }
+}
+
+#[test]
+fn certificates_and_shards_keep_gaps_and_their_acceptance() {
+    let input = Input::new("plan.toml", &format!("{PLAN}{GAP}"));
+    for (options, verdict, code) in [(&[][..], "undecided", 3), (&["--accept", "unrendered"], "holds", 0)] {
+        for shard in ["1/2", "2/2"] {
+            input.run(SEARCHES[0], &[options, &["--shard", shard, "--out", &format!("shards-{verdict}")]].concat());
+        }
+        assert_eq!(input.execute(&["merge", &format!("shards-{verdict}"), "--out", verdict], &[]).code, code);
+        let certificate = input.result(verdict, "certificate.json");
+        let verified = input.execute(&["verify", &certificate.to_string_lossy(), "-o", "json"], &[]);
+        assert_eq!((verified.code, &verified.json()["verdict"]), (0, &json!(verdict)), "{}", verified.text);
+    }
+}
+
+#[test]
+fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
+    // Without a PodDisruptionBudget, drains do not wait for the replacements of `bare` to start.
+    let input = Input::new("app.yaml", &[workload("bare", ""), workload("safe", ""), budget("safe")].concat());
+    let ran = input.run(&["run"], &["--no-out", "-o", "json"]);
+    assert_eq!(ran.code, 0, "{}", ran.text);
+    let start_up = &ran.assumptions("start-up")[0];
+    assert_eq!((&start_up["of"], &start_up["flips_verdict"]), (&json!(["bare", "safe"]), &json!(true)));
+    assert_eq!(start_up["affected"], json!(["bare"]));
+    assert_eq!(start_up["option"], "--set app.bare.start_up=TIME");
+    assert_eq!(ran.assumptions("request-rate")[0]["flips_verdict"], false);
+}
+
+#[test]
+fn a_start_up_time_that_the_liveness_probe_rules_out_is_not_tested() {
+    let live = workload("web", "livenessProbe: {tcpSocket: {port: 80}, periodSeconds: 5}");
+    let ran = Input::new("app.yaml", &(live + &budget("web"))).run(&["run"], &["--no-out", "-o", "json"]);
+    assert_eq!(ran.assumptions("start-up")[0]["flips_verdict"], false, "{}", ran.text);
+}
+
+#[test]
+fn strict_fails_on_an_assumption_until_its_value_is_set() {
+    let input = Input::new("app.yaml", &(workload("web", "") + &budget("web")));
+    let ran = input.run(&["run"], &["--no-out", "--strict"]);
+    assert_eq!(ran.code, 3, "{}", ran.text);
+    assert!(ran.text.contains("ASSUMED Clients of web open a new connection for each request"), "{}", ran.text);
+    assert!(ran.text.contains("assumed: strategy eks-managed"), "{}", ran.text);
+    // Confirming the assumed value counts as setting it.
+    let known = ["--set", "app.web.traffic.users.connections=new", "--strategy", "eks-managed"];
+    let ran = input.run(&["run", "--no-out", "--strict", "-o", "json"], &known);
+    assert_eq!(ran.code, 0, "{}", ran.text);
+    assert!(ran.assumptions("keep-alive").is_empty() && ran.assumptions("strategy").is_empty(), "{}", ran.text);
+}
+
+#[test]
+fn editing_an_imported_value_ends_its_assumption() {
+    let imported = Input::new("app.yaml", &workload("web", "")).run(&["import"], &[]).stdout;
+    let edited = imported.replacen("on_sigterm = \"close-idle\"", "on_sigterm = \"drain\"", 1);
+    let resolved =
+        |text: &str| scenario::resolved(&scenario::parse("plan", text, &[], None).expect("valid")).to_owned();
+    assert!(resolved(&imported).contains("\nsigterm = "));
+    assert!(!resolved(&edited).contains("\nsigterm = "));
+    // Spelling out the defaults does not confirm them.
+    assert!(resolved(&resolved(&edited)).contains("\nkeep-alive = "));
+}
+
+#[test]
+fn a_violation_that_only_the_assumed_node_count_causes_is_an_assumption() {
+    let one_node = PLAN.replace("count = 2", "count = 1");
+    assert_eq!(Input::new("plan.toml", &one_node).run(&["run"], &[]).code, 1);
+    let input = Input::new("plan.toml", &(one_node + "assumed.node-count = [{ count = 1, of = [\"workers\"] }]"));
+    for command in SEARCHES.into_iter().chain([&["run"][..]]) {
+        let ran = input.run(command, &["-o", "json"]);
+        assert_eq!((ran.code, &ran.assumptions("node-count")[0]["flips_verdict"]), (0, &json!(true)), "{}", ran.text);
+        assert_eq!(input.run(command, &["--strict"]).code, 3, "{command:?}");
+    }
+    assert_eq!(input.run(&["run"], &["--set", "node_pool.workers.count=1"]).code, 1, "the count is known");
+    assert_eq!(input.run(&["run"], &["--set", "app.web.pdb.min_available=2"]).code, 1, "no count helps");
+}
+
+#[test]
+fn a_violation_that_only_the_assumed_load_balancer_causes_is_an_assumption() {
+    let plan = r#"
+        schema = 1
+        cluster.version = { from = "1.33.0", to = "1.34.0" }
+        strategy.name = "eks-managed"
+        node_pool = [{ name = "workers", count = 3 }]
+        assumed.load-balancer = [{ preset = "elb-classic", of = ["web"] }]
+        [app.web]
+        replicas = 3
+        pdb = { max_unavailable = 1 }
+        readiness = { period = "5s" }
+        pre_stop = "20s"
+        on_sigterm = "close-idle"
+        service = "LoadBalancer"
+        load_balancer = "elb-classic"
+        traffic.users = { from = "outside", rps = 10 }
+    "#;
+    let input = Input::new("plan.toml", plan);
+    let ran = input.run(&["run"], &[]);
+    assert!(ran.code == 0 && ran.text.contains("ASSUMED The load balancer of web has connection"), "{}", ran.text);
+    let explained = input.execute(&["explain", &input.result("output", "result.json").to_string_lossy()], &[]);
+    assert_eq!(explained.code, 0, "{}", explained.text);
+    assert_eq!(input.run(&["run"], &["--set", "app.web.load_balancer=elb-classic"]).code, 1, "it is known");
+    assert_eq!(input.run(&["run"], &["--set", "app.web.pre_stop=0s"]).code, 1, "the workload is to blame");
+}
+
+#[test]
+fn every_command_says_that_no_request_is_judged_and_lists_existing_problems() {
+    let nodes = "count = 3, nodes = [{ name = \"a\" }, { name = \"b\" }, { name = \"c\", cordoned = true }]";
+    let input = Input::new("plan.toml", &PLAN.replace("count = 2", nodes));
+    for command in SEARCHES.into_iter().chain([&["run"][..]]) {
+        let text = input.run(command, &[]).text;
+        assert!(text.contains("no requests are judged"), "{text}");
+        assert!(text.contains("before the upgrade: node c is cordoned"), "{text}");
+    }
+}
+
+#[test]
+fn a_budget_that_selects_no_pods_is_printed_before_the_result() {
+    let ran = Input::new("app.yaml", &(workload("web", "") + &budget("wbe"))).run(&["check"], &[]);
+    assert!(ran.text.contains("PodDisruptionBudget: `wbe` selects no pods"), "{}", ran.text);
+}
