@@ -21,7 +21,7 @@ Exit codes:
     1  refuted: the upgrade violates an invariant or misses its objective, or
        a check such as `verify` or `fidelity` failed
     2  invalid usage, invalid scenario or unreadable input
-    3  undecided: a limit was reached before a verdict
+    3  undecided: a limit was reached, or a gap could hide a violation
     5  output could not be written
    70  internal error
   130  interrupted";
