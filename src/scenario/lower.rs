@@ -57,10 +57,15 @@ pub(super) struct Lowered {
     pub(super) objectives: objective::Objectives,
     pub(super) limits: Limits,
     pub(super) presets: Vec<String>,
+    pub(super) scope: Scope,
+    pub(super) resolved: String,
+}
+
+/// The keys that limit a verdict without affecting the simulation.
+pub(super) struct Scope {
+    pub(super) strict: bool,
     pub(super) gaps: Vec<Gap>,
     pub(super) assumed: Vec<Assumed>,
-    pub(super) strict: bool,
-    pub(super) resolved: String,
 }
 
 /// Lowers the whole file. `fallback` is the name of a scenario that gives none.
@@ -69,10 +74,7 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     let mut lower = Lower::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
     let (name, about) = lower.head(&mut reader, fallback);
-    let strict = reader.optional("strict");
-    lower.page.given("strict", &strict);
-    let strict = strict.bool().unwrap_or(false);
-    let gaps = gaps::read(&mut lower, &mut reader);
+    let scope = lower.scope(&mut reader);
     let cluster = cluster::read(&mut lower, &reader.required("cluster"));
     let pools = pool::read(&mut lower, &reader.optional("node_pool"));
     let mut apps = app::read(&mut lower, &reader.optional("app"), &pools, &cluster.control_plane);
@@ -115,7 +117,6 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     checks::report(&given, problems);
     let faults = fault::read(&mut lower, &reader.optional("fault"), fault::Cluster { spec: &spec, layout: &layout });
     let beside = beside::read(&mut lower, &reader.optional("actor"), &spec);
-    let assumed = assumed::read(&mut lower, &reader.optional(assumed::ASSUMED));
     reader.finish();
     let (spec, resolved) = (Arc::new(spec), lower.page.text().to_owned());
     let presets = lower.presets.into_iter().collect();
@@ -131,9 +132,7 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
         objectives,
         limits,
         presets,
-        gaps,
-        assumed,
-        strict,
+        scope,
         resolved,
     }
 }
@@ -173,6 +172,14 @@ impl<'a> Lower<'a> {
         if walked.len() > 1 {
             strategy.goals = goals(plane.from, &walked, strategy.hops.jump);
         }
+    }
+
+    fn scope(&mut self, reader: &mut Reader<'_>) -> Scope {
+        let strict = reader.optional("strict");
+        self.page.given("strict", &strict);
+        let gaps = gaps::read(self, reader);
+        let assumed = assumed::read(self, &reader.optional(assumed::ASSUMED));
+        Scope { strict: strict.bool().unwrap_or(false), gaps, assumed }
     }
 
     fn head(&mut self, reader: &mut Reader<'_>, fallback: &str) -> (String, String) {
