@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::assumed::{self, Assumed};
 use super::beside::{self, Beside};
 use super::cloud::{self, Cloud};
+use super::gaps::{self, Gap};
 use super::layout::{self, LayoutKeys};
 use super::page::Page;
 use super::pool_strategy::PoolStrategies;
@@ -59,7 +61,15 @@ pub(super) struct Lowered {
     pub(super) objectives: objective::Objectives,
     pub(super) limits: Limits,
     pub(super) presets: Vec<String>,
+    pub(super) scope: Scope,
     pub(super) resolved: String,
+}
+
+/// The keys that limit a verdict without affecting the simulation.
+pub(super) struct Scope {
+    pub(super) strict: bool,
+    pub(super) gaps: Vec<Gap>,
+    pub(super) assumed: Vec<Assumed>,
 }
 
 /// Lowers the whole file. `fallback` is the name of a scenario that gives none.
@@ -68,6 +78,7 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     let mut lower = Lower::new(root, own, problems);
     let mut reader = Reader::new(root, problems);
     let (name, about) = lower.head(&mut reader, fallback);
+    let scope = lower.scope(&mut reader);
     let cluster = cluster::read(&mut lower, &reader.required("cluster"));
     let pools = pool::read(&mut lower, &reader.optional("node_pool"));
     let mut apps = app::read(&mut lower, &reader.optional("app"), &pools, &cluster.control_plane);
@@ -127,6 +138,7 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
         objectives,
         limits,
         presets,
+        scope,
         resolved,
     }
 }
@@ -167,6 +179,14 @@ impl<'a> Lower<'a> {
         if walked.len() > 1 {
             strategy.goals = goals(plane.from, &walked, strategy.hops.jump);
         }
+    }
+
+    fn scope(&mut self, reader: &mut Reader<'_>) -> Scope {
+        let strict = reader.optional("strict");
+        self.page.given("strict", &strict);
+        let gaps = gaps::read(self, reader);
+        let assumed = assumed::read(self, &reader.optional(assumed::ASSUMED));
+        Scope { strict: strict.bool().unwrap_or(false), gaps, assumed }
     }
 
     fn head(&mut self, reader: &mut Reader<'_>, fallback: &str) -> (String, String) {

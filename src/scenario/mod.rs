@@ -7,6 +7,7 @@
 mod apis;
 mod app;
 mod app_records;
+pub(crate) mod assumed;
 mod balancer_records;
 mod beside;
 mod budget;
@@ -15,6 +16,7 @@ mod cloud;
 mod cluster;
 mod fault;
 mod foreign;
+mod gaps;
 mod hops;
 mod layout;
 mod load;
@@ -49,6 +51,7 @@ mod webhook;
 
 pub use beside::Beside;
 pub use checks::{MAX_APPS, MAX_NODES, MAX_PODS};
+pub use gaps::Gap;
 pub(crate) use load::hash_of;
 pub use load::{Refused, Scenario, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved};
 pub use lower::SCHEMA;
