@@ -39,19 +39,21 @@ pub(super) fn check_headers(file: &Flattened<'_>, files: &Files) -> Vec<Message>
         let text = fragment_problem(*at, has_objects)?;
         let help = "every object needs `apiVersion`, `kind` and `metadata` once, spelled in this case; check for a \
                     truncated file or a misplaced `---`";
-        Some(Message::error(code::DAMAGED, files.place(*at), text).help(help))
+        Some((*at, Message::error(code::DAMAGED, files.place(*at), text).help(help)))
     });
     let objects = file.objects.iter().filter_map(|object| {
         let place = || files.place(object.at);
         if is_nameless(object) {
             let text = format!("this `{}` object has no `metadata.name`", object.word);
-            return Some(Message::error(code::DAMAGED, place(), text).help(RESTORE_HELP));
+            return Some((object.at, Message::error(code::DAMAGED, place(), text).help(RESTORE_HELP)));
         }
         let help = kind_correction(object)?;
         let text = format!("Kubernetes has no kind `{}` in `{}`", object.word, object.api);
-        Some(Message::error(code::DAMAGED, place(), text).help(help))
+        Some((object.at, Message::error(code::DAMAGED, place(), text).help(help)))
     });
-    fragments.chain(objects).collect()
+    let mut errors: Vec<(At<'_>, Message)> = fragments.chain(objects).collect();
+    errors.sort_by_key(|(at, _)| at.spot());
+    errors.into_iter().map(|(_, error)| error).collect()
 }
 
 /// Describes a document that is not an object, if it is evidently the remainder of one.
@@ -113,7 +115,7 @@ fn kind_correction(object: &Object<'_>) -> Option<String> {
     if is_custom || object.kind == Kind::of(group(api), kind) {
         return None;
     }
-    Some(format!("did you mean `{kind}` with `apiVersion: {api}`? Both are case-sensitive"))
+    Some(format!("did you mean `{kind}`? Its `apiVersion` is `{api}`"))
 }
 
 /// Removes incomplete objects. One that is evidently a kustomize patch gets a warning, and any other an error.
@@ -159,16 +161,27 @@ fn missing_field(object: &Object<'_>, files: &Files) -> Option<&'static str> {
     if at.key("spec").is_none() {
         return Some("`spec`");
     }
-    if object.kind == Kind::Budget {
-        return missing_budget_field(at);
-    }
     // An Argo Rollout can take its pod template from a Deployment.
-    if !makes_pods(object.kind) || at.get("spec.workloadRef").is_some() {
-        return None;
+    let has_pods = makes_pods(object.kind) && at.get("spec.workloadRef").is_none();
+    if has_pods && containers(object).next().is_none() {
+        return Some("containers");
     }
-    let Some(last) = containers(object).last() else { return Some("containers") };
-    let ends_the_file = files.open_last_line(at) == Some(last_line(last));
-    (ends_the_file && last.key("image").is_none()).then_some("`image` in its last container")
+    // An object can be simulated without the following fields, so their absence matters only as a sign of truncation.
+    let last = last_value(at);
+    let end = files.open_end(at).filter(|end| end.line <= last.node.line)?;
+    if object.kind == Kind::Budget {
+        // The API server accepts a PodDisruptionBudget without a selector or a limit, so a complete last line passes.
+        return if end.has_final_newline && !last.node.is_null() { None } else { missing_budget_field(at) };
+    }
+    if object.kind == Kind::Service {
+        let is_portless = at.text_at("spec.clusterIP") == Some("None") || at.get("spec.externalName").is_some();
+        let has_port = at.list("spec.ports").last().is_some_and(|port| port.key("port").is_some());
+        return (!is_portless && !has_port).then_some("`port` in `spec.ports`");
+    }
+    let last_container = containers(object).last().filter(|container| last_value(*container).spot() == last.spot())?;
+    // OpenShift fills in the image of a DeploymentConfig from a trigger.
+    (last_container.key("image").is_none() && object.word != "DeploymentConfig")
+        .then_some("`image` in its last container")
 }
 
 fn missing_budget_field(at: At<'_>) -> Option<&'static str> {
@@ -186,21 +199,21 @@ fn containers<'a>(object: &Object<'a>) -> impl Iterator<Item = At<'a>> {
     object.at.list(if object.kind == Kind::Pod { "spec.containers" } else { "spec.template.spec.containers" })
 }
 
-/// The line of the last value in a tree.
-fn last_line(at: At<'_>) -> u32 {
+/// The last scalar or empty collection in a tree.
+fn last_value(at: At<'_>) -> At<'_> {
     let last = match at.node.value {
         Value::Scalar { .. } => None,
         Value::List(_) => at.items().last(),
         Value::Map(_) => at.entries().last().map(|(_, value)| value),
     };
-    last.map_or(at.node.line, last_line)
+    last.map_or(at, last_value)
 }
 
-/// Whether a workload or Service omits fields that a strategic merge patch typically leaves to its base.
+/// Whether an object omits fields that a strategic merge patch typically leaves to its base.
 fn is_partial(object: &Object<'_>) -> bool {
     let lacks_selector = object.at.get("spec.selector").is_none();
     if !makes_pods(object.kind) {
-        return object.kind == Kind::Service && lacks_selector;
+        return matches!(object.kind, Kind::Service | Kind::Budget) && lacks_selector;
     }
     let lacks_labels = object.kind != Kind::Pod && object.at.get("spec.template.metadata.labels").is_none();
     lacks_selector && lacks_labels || containers(object).any(|container| container.key("image").is_none())

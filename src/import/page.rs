@@ -9,8 +9,8 @@ use crate::config::escaped;
 /// Longest line that a comment stands at the end of.
 const COLUMNS: usize = 110;
 
-/// Millicores or MiB from which no `cpu` or `memory` setting of a scenario warns about a missing unit.
-const UNAMBIGUOUS_AMOUNT: u32 = 100;
+/// The smallest request, in millicores or MiB, that a scenario accepts without a warning about the missing unit.
+const UNAMBIGUOUS_AMOUNT: u32 = 10;
 
 /// Says what the words mean.
 const HEAD: &str = "\

@@ -4,6 +4,7 @@ use super::json;
 use super::message::{Message, code};
 use super::node::Node;
 use super::pieces::{Piece, pieces, without_messages};
+use super::sniff::looks_like_manifest;
 use super::unrendered;
 use super::yaml::{self, DuplicateKey, Fault, MAX_DOCUMENTS, MAX_WIDTH};
 use crate::config::code as config_code;
@@ -37,6 +38,10 @@ pub(super) fn parse(name: &str, text: &str) -> Result<Parsed, Unparsed> {
     if pieces.len() > MAX_DOCUMENTS {
         return Err(Unparsed::Invalid(too_many_documents(name)));
     }
+    if unrendered::is_table(text) && !looks_like_manifest(text) {
+        let text = "the input is kubectl table output, not YAML or JSON";
+        return Err(Unparsed::Invalid(Message::error(code::NO_OBJECT, name, text).help(EXPORT_HELP)));
+    }
     // Checked first, because some placements of these lines are valid YAML.
     if let Some(error) = pieces.iter().find_map(|piece| foreign_line(name, *piece)) {
         return Err(Unparsed::Invalid(error));
@@ -54,6 +59,11 @@ pub(super) fn parse(name: &str, text: &str) -> Result<Parsed, Unparsed> {
 pub(super) fn too_many_documents(place: &str) -> Message {
     let text = format!("the input exceeds the import limit of {MAX_DOCUMENTS} YAML or JSON documents");
     Message::error(config_code::TOO_MUCH, place, text).help("export fewer namespaces or kinds, or omit this file")
+}
+
+/// Whether the text is what `kubectl get` prints instead of objects: a table or an error.
+pub(super) fn is_failed_export(text: &str) -> bool {
+    unrendered::is_table(text) || text.starts_with(SERVER_ERROR)
 }
 
 /// Reports the first Git conflict marker or kubectl error in a piece.
@@ -114,7 +124,6 @@ fn explain(name: &str, text: &str, offset: usize, fault: &Fault) -> Unparsed {
             place,
             "invalid manifest: expected a key, but found a YAML mapping or list",
         ),
-        Fault::Syntax { .. } if unrendered::is_table(text) => table_output(name),
         Fault::Syntax { message, .. } => {
             // Text copied from a web page often contains no-break spaces, which look like indentation.
             let help = match text[line_start..].lines().next().is_some_and(|line| line.contains('\u{a0}')) {
@@ -124,9 +133,4 @@ fn explain(name: &str, text: &str, offset: usize, fault: &Fault) -> Unparsed {
             Message::error(config_code::SYNTAX, place, format!("invalid YAML: {message}")).help(help)
         }
     })
-}
-
-/// The error for the default output format of `kubectl get`.
-pub(super) fn table_output(name: &str) -> Message {
-    Message::error(code::NO_OBJECT, name, "the input is kubectl table output, not YAML or JSON").help(EXPORT_HELP)
 }

@@ -1,16 +1,19 @@
-//! CPU and memory of manifests.
+//! CPU and memory quantities of manifests.
 
 use super::node::At;
 use crate::config::Resource;
 
-/// CPU in millicores.
+/// The cap on an amount, in millicores or MiB. Larger quantities are valid, but no node satisfies them either.
+const MAX_AMOUNT: u64 = 1 << 30;
+
+/// CPU in millicores, or `None` if the text is not a quantity.
 pub(super) fn millicores(text: &str) -> Option<u32> {
-    Resource::Cpu.read(text).and_then(|count| u32::try_from(count).ok())
+    Resource::Cpu.read(text).map(|amount| amount.min(MAX_AMOUNT) as u32)
 }
 
-/// Memory in MiB.
+/// Memory in MiB, or `None` if the text is not a quantity.
 pub(super) fn mebibytes(text: &str) -> Option<u32> {
-    Resource::Memory.read(text).and_then(|count| u32::try_from(count).ok())
+    Resource::Memory.read(text).map(|amount| amount.min(MAX_AMOUNT) as u32)
 }
 
 /// CPU and memory in a table of resources; `None` for what is not there.

@@ -43,6 +43,14 @@ pub(super) struct Skipped {
     pub(super) reason: &'static str,
 }
 
+/// The end of a file in YAML block style, where no syntax shows whether the file is complete.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OpenEnd {
+    /// The last line that is not blank.
+    pub(super) line: u32,
+    pub(super) has_final_newline: bool,
+}
+
 const NOT_A_MANIFEST: &str = "not a Kubernetes manifest";
 const ADVICE: &str = "written by `rollproof advise --patch`";
 
@@ -56,8 +64,8 @@ pub struct Files {
     kustomizations: Vec<Kustomization>,
     /// The role of each file in `names`. Known only after all files are read.
     roles: Vec<Role>,
-    /// For each file that does not end with a closing bracket: its index and the number of its last non-blank line.
-    open_last_lines: BTreeMap<u32, u32>,
+    /// By file index. Files that end with a closing bracket are evidently complete and have no entry.
+    open_ends: BTreeMap<u32, OpenEnd>,
     bytes: u64,
 }
 
@@ -109,9 +117,9 @@ impl Files {
         self.roles.get(at.file as usize).unwrap_or(&Role::Standalone)
     }
 
-    /// The last non-blank line of the file that contains a value, unless a closing bracket shows that it is complete.
-    pub(super) fn open_last_line(&self, at: At<'_>) -> Option<u32> {
-        self.open_last_lines.get(&at.file).copied()
+    /// The end of the file that contains a value, unless a closing bracket shows that the file is complete.
+    pub(super) fn open_end(&self, at: At<'_>) -> Option<OpenEnd> {
+        self.open_ends.get(&at.file).copied()
     }
 
     /// Runs the checks that need all files, and fails if any file had an error.
@@ -269,7 +277,7 @@ impl Files {
         };
         let is_expected = || {
             let is_kustomization = kustomize::FILE_NAMES.iter().any(|known| Path::new(&name).ends_with(known));
-            is_named || is_kustomization || looks_like_manifest(&text)
+            is_named || is_kustomization || looks_like_manifest(&text) || parse::is_failed_export(&text)
         };
         match parse::parse(&name, &text) {
             Ok(parsed) if self.documents.len() + parsed.documents.len() > MAX_DOCUMENTS => {
@@ -306,13 +314,12 @@ impl Files {
                 return self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST });
             }
             let compose = documents.iter().find_map(|document| unrendered::compose_file(&document.node, &name));
-            return self.messages.push(compose.unwrap_or_else(|| match unrendered::is_table(text) {
-                true => parse::table_output(&name),
-                false => Message::warning(code::NO_OBJECT, name, "the file contains no Kubernetes objects"),
-            }));
+            let empty = || Message::warning(code::NO_OBJECT, &name, "the file contains no Kubernetes objects");
+            return self.messages.push(compose.unwrap_or_else(empty));
         }
         if !text.trim_end().ends_with([']', '}']) {
-            self.open_last_lines.insert(file, text.trim_end().lines().count() as u32);
+            let line = text.trim_end().lines().count() as u32;
+            self.open_ends.insert(file, OpenEnd { line, has_final_newline: text.ends_with('\n') });
         }
         for duplicate in parsed.duplicate_keys {
             let key = duplicate.key.map(|key| format!(" `{key}`")).unwrap_or_default();

@@ -32,7 +32,7 @@ enum Expected {
     Quantities,
     /// A mapping with user-defined keys, which are not checked.
     Labels,
-    /// A mapping or list.
+    /// A mapping, or a list of mappings.
     Collection,
 }
 
@@ -79,7 +79,13 @@ impl Expected {
             | "affinity"
             | "tolerations"
             | "topologySpreadConstraints"
-            | "ports" => Expected::Collection,
+            | "ports"
+            | "httpGet"
+            | "tcpSocket"
+            | "exec"
+            | "sleep"
+            | "strategy"
+            | "rollingUpdate" => Expected::Collection,
             _ => return None,
         })
     }
@@ -95,7 +101,7 @@ impl Expected {
     fn accepts(self, at: At<'_>) -> bool {
         let Some(text) = at.text() else {
             let is_structured = matches!(self, Expected::Quantities | Expected::Labels | Expected::Collection);
-            return is_structured || at.node.is_null();
+            return at.node.is_null() || is_structured && at.items().all(|item| item.text().is_none());
         };
         let is_count = || at.whole().is_some_and(|count| (0..=i64::from(i32::MAX)).contains(&count));
         match self {
@@ -121,7 +127,7 @@ impl Expected {
             Expected::Duration => "a duration such as 90s or 10m",
             Expected::Cpu => "a CPU quantity such as 500m or 2",
             Expected::Memory | Expected::Quantity => "a quantity such as 256Mi or 1G",
-            Expected::Quantities | Expected::Labels | Expected::Collection => "a mapping or list",
+            Expected::Quantities | Expected::Labels | Expected::Collection => "a mapping or a list of mappings",
         }
     }
 }

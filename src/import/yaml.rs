@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, options};
+use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StructureStyle, options};
 
 use super::node::{Node, Value};
 
@@ -114,12 +114,23 @@ fn build(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) -> Result<R
             Err(error) => return Ok(Err(error)),
         };
         let at = span.start.byte_offset().unwrap_or_default();
+        // The parser tolerates a tab before the first key of a block mapping and counts only the spaces before the tab,
+        // which can move the key to another level. Kubernetes rejects it.
+        if matches!(event, Event::MappingStart { style: StructureStyle::Block, .. }) && follows_tab_indent(text, at) {
+            return Err(Fault::Syntax { message: "a tab is used for indentation".to_owned(), at });
+        }
         builder.take(&event, u32::try_from(span.start.line()).unwrap_or(u32::MAX), at)?;
         if builder.done.len() > MAX_DOCUMENTS {
             return Err(Fault::Documents { at });
         }
     }
     Ok(Ok(builder.done))
+}
+
+fn follows_tab_indent(text: &str, at: usize) -> bool {
+    let before = text.get(..at).unwrap_or_default();
+    let rest = before.trim_end_matches([' ', '\t']);
+    (rest.is_empty() || rest.ends_with('\n')) && before[rest.len()..].contains('\t')
 }
 
 fn limits() -> Options {

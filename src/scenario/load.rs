@@ -120,7 +120,7 @@ impl Refused {
     }
 
     fn new(sources: Sources, problems: Diagnostics) -> Refused {
-        Refused { problems: unrelated::not_a_scenario(&sources).unwrap_or(problems), sources }
+        Refused { problems: unrelated::not_a_scenario(&sources, &problems).unwrap_or(problems), sources }
     }
 
     /// What a file comes to that has errors: each mistake once, and no doubts, which may come of the mistakes.

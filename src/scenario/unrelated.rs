@@ -19,8 +19,8 @@ const TABLES: [&str; 12] = [
     "actor",
 ];
 
-/// The only error to report if the first source has content but no scenario key.
-pub(super) fn not_a_scenario(sources: &Sources) -> Option<Diagnostics> {
+/// The errors to report instead of `found` if the first source has content but no scenario key.
+pub(super) fn not_a_scenario(sources: &Sources, found: &Diagnostics) -> Option<Diagnostics> {
     let file = SourceId(0);
     let mut lines = sources.text(file).lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     if lines.clone().next().is_none() || lines.any(has_scenario_key) {
@@ -30,6 +30,11 @@ pub(super) fn not_a_scenario(sources: &Sources) -> Option<Diagnostics> {
     let help = "pass a scenario or Kubernetes manifests; `rollproof init` writes a scenario to start from";
     let problems = Diagnostics::new();
     problems.report(Problem::error(code::MISSING, text, Place::Whole(file)).help(help));
+    // These messages contain no text from the file, and without a position they get no excerpt.
+    for problem in found.sorted().into_iter().filter(|problem| matches!(problem.code, code::ENCODING | code::TOO_MUCH))
+    {
+        problems.report(Problem { place: Place::Whole(file), labels: Vec::new(), ..problem });
+    }
     Some(problems)
 }
 
@@ -39,9 +44,8 @@ fn has_scenario_key(line: &str) -> bool {
     let start = line.trim_start_matches('[').trim_start_matches(PADDING);
     let (key, rest) = start.split_at(start.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(start.len()));
     let rest = rest.trim_start_matches(PADDING);
-    let value = rest.strip_prefix(['=', ':']).map(str::trim_start);
     match key {
-        "schema" => value.is_some_and(|value| value.trim_start_matches(PADDING).starts_with(char::is_numeric)),
+        "schema" => rest.is_empty() || rest.contains(['=', ':']),
         _ => TABLES.contains(&key) && (line.starts_with('[') || rest.starts_with('.')),
     }
 }

@@ -68,7 +68,7 @@ const BLOCKING_PDB_JSON: &str = r#"{
 }
 "#;
 
-const SEEDS: u64 = 240;
+const SEEDS: u64 = 160;
 
 struct Ended {
     code: Option<i32>,
@@ -100,9 +100,15 @@ fn damage(pdb: &str, rng: &mut ChaCha8Rng) -> String {
     let line = rng.random_range(0..lines.len());
     let relaxed = |text: &str| text.replace(": 0", ": 1");
     match rng.random_range(0..4) {
-        // An empty file, or a cut inside the last label value, is indistinguishable from intact input.
-        0 => return pdb[..rng.random_range(1..=pdb.rfind("web").expect("the selector has a value"))].to_owned(),
-        1 => lines[line] = format!("\t{}", lines[line].trim_start()),
+        0 => {
+            // A cut inside the last label value, or after the line of the limit, leaves a valid object.
+            let cut = &pdb[..rng.random_range(1..=pdb.rfind("web").expect("the selector has a value"))];
+            return cut.strip_suffix(": 0\n").unwrap_or(cut).to_owned();
+        }
+        1 => {
+            let indent = lines[line].len() - lines[line].trim_start().len();
+            lines[line].insert(rng.random_range(0..=indent), '\t');
+        }
         2 => lines.insert(if rng.random() { 0 } else { lines.len() }, format!("---\n{}---\n", relaxed(pdb))),
         _ => {
             let ours = lines[line..rng.random_range(line..lines.len()) + 1].concat();

@@ -94,6 +94,7 @@ fn a_damaged_manifest_in_a_directory_is_refused_at_its_line() {
     let list = "apiVersion: v1\nitems:\n- {apiVersion: v1, kind: Node, metadata: {name: a}}\n";
     for (text, line) in [
         (PDB.replace("  maxUnavailable", "\tmaxUnavailable"), 6),
+        (PDB.replace("    matchLabels", "    \tmatchLabels"), 8),
         (PDB.replace("kind:", "Kind:"), 1),
         (PDB.replace("apiVersion: policy/v1\n", ""), 1),
         (PDB.replace("policy/v1", "v1"), 1),
@@ -105,6 +106,7 @@ fn a_damaged_manifest_in_a_directory_is_refused_at_its_line() {
         (format!("{PDB}---\napiVer"), 11),
         (format!("{PDB}{{\n \"apiVersion\": \"policy/v1\","), 11),
         (list.to_owned(), 1),
+        ("Error from server (Forbidden): nodes is forbidden\n".to_owned(), 1),
         (format!("{}\tx: 1\n", PDB.replace("name: web", "name: web\n  note: |\n    {{ $labels.pod }}")), 12),
     ] {
         let error = error_for(&text);
@@ -115,11 +117,22 @@ fn a_damaged_manifest_in_a_directory_is_refused_at_its_line() {
 #[test]
 fn every_truncation_before_the_last_value_is_refused() {
     let workload = WEB.replace("name: web\nspec", "name: api\nspec");
-    for (text, last_value) in [(PDB, PDB.rfind("web")), (&workload, workload.find("nginx"))] {
-        for length in 1..=last_value.expect("the value is in the text") {
+    let service = "apiVersion: v1\nkind: Service\nmetadata:\n  name: web\nspec:\n  selector:\n    app: web\n  ports:\n  - port: 80";
+    for (text, last_value) in
+        [(PDB, PDB.rfind("web")), (&workload, workload.find("nginx")), (service, service.find("80"))]
+    {
+        // This one prefix is a valid PodDisruptionBudget, which selects no pods.
+        let lengths = 1..=last_value.expect("the value is in the text");
+        for length in lengths.filter(|length| !text[..*length].ends_with("maxUnavailable: 0\n")) {
             assert!(error_for(&text[..length]).starts_with("x.yaml:"), "{}", &text[..length]);
         }
     }
+}
+
+#[test]
+fn a_valid_budget_without_a_selector_is_not_mistaken_for_a_truncated_one() {
+    let pdb = &PDB[..PDB.find("  selector").expect("it has a selector")];
+    assert_eq!(import_folder(&[("web.yaml", WEB), ("pdb.yaml", pdb)]).map(|found| found.objects), Ok(2));
 }
 
 #[test]
@@ -159,7 +172,7 @@ fn patches_and_overlays_are_unrendered_input() {
     let found = import_folder(&[("web.yaml", WEB), ("z.yaml", WEB_PATCH)]).expect("a patch is not a duplicate");
     assert_eq!((unrendered_count(&found), replicas(&found).as_deref()), (1, Some("3")));
 
-    let truncated = &PDB[..PDB.find("  selector").expect("it has a selector")];
+    let truncated = &PDB[..PDB.find("    matchLabels").expect("it has a selector")];
     let files = [("kustomization.yaml", "namespace: a\nresources: [pdb.yaml]\n"), ("pdb.yaml", truncated)];
     assert!(import_folder(&files).is_err_and(|error| error.contains("pdb.yaml:1: error[E0305]")));
 }
