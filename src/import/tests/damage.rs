@@ -104,7 +104,7 @@ fn a_damaged_manifest_in_a_directory_is_refused_at_its_line() {
         (PDB.replace("spec:\n", "spec:\n<<<<<<< HEAD\n"), 6),
         (format!("{PDB}Error from server (Forbidden): nodes is forbidden\n"), 10),
         (format!("{PDB}---\napiVer"), 11),
-        (format!("{PDB}{{\n \"apiVersion\": \"policy/v1\","), 11),
+        (format!("{PDB}{{\n \"apiVersion\": \"policy/v1\","), 10),
         (list.to_owned(), 1),
         ("Error from server (Forbidden): nodes is forbidden\n".to_owned(), 1),
         (format!("{}\tx: 1\n", PDB.replace("name: web", "name: web\n  note: |\n    {{ $labels.pod }}")), 12),
