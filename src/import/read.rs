@@ -7,6 +7,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use super::kustomize::{self, Kustomization, Role};
+use super::live::Live;
 use super::message::{Message, Unusable, code};
 use super::node::{At, Node};
 use super::objects::Flattened;
@@ -60,6 +61,8 @@ pub struct Files {
     pub(super) names: Vec<String>,
     pub(super) documents: Vec<Document>,
     pub(super) messages: Vec<Message>,
+    /// Set if the input includes a live cluster.
+    pub(super) live: Option<Live>,
     pub(super) skipped: Vec<Skipped>,
     kustomizations: Vec<Kustomization>,
     /// The role of each file in `names`. Known only after all files are read.
@@ -76,14 +79,11 @@ impl Files {
     /// # Errors
     /// Lists every file that is unreadable or damaged.
     pub fn read(paths: &[PathBuf], stdin: &mut dyn Read) -> Result<Files, Unusable> {
-        Files::read_excluding(paths, stdin, &[])
+        Files::read_unchecked(paths, stdin, &[]).checked()
     }
 
-    /// Like [`Files::read`], but does not open files whose path matches one of the `exclude` patterns.
-    ///
-    /// # Errors
-    /// Lists every file that is unreadable or damaged.
-    pub fn read_excluding(paths: &[PathBuf], stdin: &mut dyn Read, exclude: &[Pattern]) -> Result<Files, Unusable> {
+    /// Does not open files whose path matches an `exclude` pattern. Call [`Files::checked`] after adding other input.
+    pub(super) fn read_unchecked(paths: &[PathBuf], stdin: &mut dyn Read, exclude: &[Pattern]) -> Files {
         let mut files = Files::default();
         let mut asked = BTreeSet::new();
         for path in paths.iter().filter(|path| asked.insert(path.as_path())) {
@@ -94,7 +94,7 @@ impl Files {
                 _ => files.file(path, true),
             }
         }
-        files.checked()
+        files
     }
 
     /// The same of a text in memory; `name` stands for the file in messages.
@@ -123,7 +123,7 @@ impl Files {
     }
 
     /// Runs the checks that need all files, and fails if any file had an error.
-    fn checked(mut self) -> Result<Files, Unusable> {
+    pub(super) fn checked(mut self) -> Result<Files, Unusable> {
         self.remove_patches();
         let mut errors = Vec::new();
         for documents in self.documents.chunk_by(|a, b| a.file == b.file) {
@@ -267,7 +267,7 @@ impl Files {
     }
 
     /// Parses the contents of one file. `is_named` is false for a file that was found in a directory.
-    fn bytes(&mut self, name: String, bytes: Vec<u8>, is_named: bool) {
+    pub(super) fn bytes(&mut self, name: String, bytes: Vec<u8>, is_named: bool) {
         self.bytes += bytes.len() as u64;
         self.names.push(name.clone());
         let text = match decode(&name, bytes, is_named) {

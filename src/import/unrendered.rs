@@ -10,7 +10,7 @@ fn warning(place: &str, text: &str, help: impl Into<String>) -> Message {
 
 /// The warning for a file with Go template actions.
 pub(super) fn template(place: &str) -> Message {
-    let help = "render the chart first: `helm template CHART | rollproof import -`";
+    let help = "pass the chart's directory with --render, or run `helm template CHART | rollproof import -`";
     warning(place, "the file is an unrendered template (it contains `{{ }}`)", help)
 }
 
@@ -22,14 +22,19 @@ pub(super) fn variable(place: &str) -> Message {
 
 /// The warning for the directory of a Helm chart.
 pub(super) fn chart(folder: &str) -> Message {
-    let help = format!("render the chart first: `helm template {} | rollproof import -`", shell_word(folder));
+    let help = format!(
+        "pass this directory with --render, or run `helm template {} | rollproof import -`",
+        shell_word(folder)
+    );
     warning(folder, "the directory is an unrendered Helm chart", help)
 }
 
 /// The warning for a kustomization in `folder` that does more than list files.
 pub(super) fn kustomization(place: &str, folder: &str) -> Message {
-    let help =
-        format!("build the kustomization first: `kubectl kustomize {} | rollproof import -`", shell_word(folder));
+    let help = format!(
+        "pass its directory with --render, or run `kubectl kustomize {} | rollproof import -`",
+        shell_word(folder)
+    );
     warning(place, "rollproof does not apply the patches, bases or generators of this kustomization", help)
 }
 
@@ -51,15 +56,15 @@ pub(super) fn gitops_resource(document: &Node, place: &str) -> Option<Message> {
     let text = |key: &str| document.child(key).and_then(Node::text);
     let (resource, help) = match (text("apiVersion")?.rsplit_once('/')?.0, text("kind")?) {
         ("helm.toolkit.fluxcd.io", "HelmRelease") => {
-            ("Flux HelmRelease", "render the chart with `helm template`, or export the objects from the live cluster")
+            ("Flux HelmRelease", "render the chart with `helm template`, or read the live cluster with --context")
         }
         ("kustomize.toolkit.fluxcd.io", "Kustomization") => (
             "Flux Kustomization",
-            "run `kubectl kustomize` on the directory that it references, or export the objects from the live cluster",
+            "run `kubectl kustomize` on the directory that it references, or read the live cluster with --context",
         ),
         ("argoproj.io", "Application" | "ApplicationSet") => (
             "Argo CD Application",
-            "render the objects with `argocd app manifests NAME`, or export them from the live cluster",
+            "render the objects with `argocd app manifests NAME`, or read the live cluster with --context",
         ),
         _ => return None,
     };

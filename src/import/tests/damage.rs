@@ -51,7 +51,8 @@ fn write(root: &Path, files: &[(&str, &[u8])]) {
 
 /// Imports a directory. The error text has paths relative to it.
 fn import_path(root: &Path, exclude: &[Pattern]) -> Result<Imported, String> {
-    Files::read_excluding(&[root.to_owned()], &mut std::io::empty(), exclude)
+    Files::read_unchecked(&[root.to_owned()], &mut std::io::empty(), exclude)
+        .checked()
         .and_then(|files| import(&files, &Options::default()))
         .map_err(|error| error.to_string().replace(&format!("{}/", root.display()), ""))
 }
