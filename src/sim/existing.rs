@@ -46,10 +46,10 @@ pub(super) fn problems(world: &World) -> Vec<String> {
     problems
 }
 
-/// Names the ResourceQuota that prevents a workload from creating its missing pods, if there is one.
+/// Names the ResourceQuota or LimitRange that prevents a workload from creating its missing pods, if there is one.
 pub(super) fn over_quota(world: &World, app: AppId) -> Option<String> {
     let (store, name) = (world.store(), &world.spec().apps[app].name);
     let is_short = store.pods_of(app).len() < store.deployments().now(app).replicas as usize;
     let quota = store.exceeded_quota(app).filter(|_| is_short)?;
-    Some(format!("ResourceQuota {} rejects new pods of {name}", quota.name))
+    Some(format!("{} {} rejects new pods of {name}", quota.kind, quota.name))
 }

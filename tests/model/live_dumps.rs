@@ -133,6 +133,26 @@ fn a_quota_below_current_use_rejects_replacements() {
 }
 
 #[test]
+fn a_limit_range_that_is_newer_than_the_pods_can_reject_their_replacements() {
+    let requesting = web(2, "").replace("image: shop/main", "image: shop/main, resources: {requests: {cpu: 800m}}");
+    let cluster = nodes() + &requesting + &pod("web-a", "n1", "True") + &pod("web-b", "n2", "True");
+    for (rule, rejects) in [
+        ("default: {cpu: 600m}", true),
+        ("max: {cpu: 790m}", true),
+        ("min: {cpu: 900m}", true),
+        ("max: {cpu: 2}, maxLimitRequestRatio: {cpu: 2}", true),
+        ("max: {cpu: 1}, min: {cpu: 100m}", false),
+    ] {
+        let range = format!(
+            "---\napiVersion: v1\nkind: LimitRange\nmetadata: {{name: sizes}}\n\
+             spec: {{limits: [{{type: Container, {rule}}}]}}\n"
+        );
+        let blocker = outcome(&(cluster.clone() + &range)).upgrade.blocker;
+        assert_eq!(blocker.is_some_and(|why| why.contains("LimitRange default/sizes rejects")), rejects, "{rule}");
+    }
+}
+
+#[test]
 fn an_older_kubelet_is_reported_and_upgraded() {
     let outcome = outcome(&(nodes() + &node("old", "", "v1.32.9") + &web(2, "")));
     assert_eq!(outcome.existing_problems, ["node old runs kubelet 1.32.9, while the control plane runs 1.33.4"]);

@@ -6,6 +6,7 @@ pub(super) mod budgets;
 pub(super) mod calls;
 pub(super) mod entries;
 pub(super) mod hooks;
+mod limit_ranges;
 pub(super) mod live;
 pub(super) mod mesh;
 pub(super) mod operated;

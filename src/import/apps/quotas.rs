@@ -1,6 +1,6 @@
-//! ResourceQuotas that limit how many pods a namespace can have.
+//! Admission that rejects new pods: ResourceQuotas, and LimitRanges that a pod template violates.
 
-use super::App;
+use super::{App, limit_ranges};
 use crate::import::kinds::Kind;
 use crate::import::node::At;
 use crate::import::objects::Object;
@@ -43,21 +43,21 @@ impl Counted {
         }
     }
 
-    fn used_by(self, app: &App<'_>) -> u64 {
+    /// What one new pod of a workload uses. `None` if a container does not declare it, which a quota does not allow.
+    /// Source: the same file, `Constraints`.
+    fn used_by(self, app: &App<'_>, ranges: &[&Object<'_>]) -> Option<u64> {
+        let containers = |resource| app.containers().map(move |it| limit_ranges::admitted(it, resource, ranges));
         match self {
-            Counted::Pods => 1,
-            Counted::Requests(resource) => app
-                .table
-                .rows
-                .iter()
-                .find(|row| row.key == resource)
-                .and_then(|row| row.value.parse().ok())
-                .unwrap_or(0),
+            Counted::Pods => Some(1),
+            Counted::Requests(resource) => {
+                let row = app.table.rows.iter().find(|row| row.key == resource);
+                let is_declared =
+                    app.pod.key("resources").is_some() || containers(resource).all(|it| it.request.is_some());
+                is_declared.then(|| row.and_then(|row| row.value.parse().ok()).unwrap_or(0))
+            }
             Counted::Limits(resource) => {
-                // A live pod has the limits that a LimitRange added to the template.
-                let pod = app.pods.first().and_then(|pod| pod.at.key("spec")).unwrap_or(app.pod);
-                let limit = |container: At<'_>| self.amount(container.get("resources.limits")?.key(resource)?);
-                pod.list("containers").filter_map(limit).sum()
+                let of_pod = app.pod.get("resources.limits").and_then(|limits| self.amount(limits.key(resource)?));
+                of_pod.or_else(|| containers(resource).map(|it| it.limit.map(u64::from)).sum())
             }
         }
     }
@@ -70,27 +70,66 @@ pub(in crate::import) fn tables<'a>(
     lost: &mut Vec<Lost>,
 ) -> Vec<(&'a str, Table)> {
     let mut tables = Vec::new();
-    for quota in objects.iter().filter(|object| object.kind == Kind::Quota) {
-        let apps: Vec<&App<'_>> = apps.iter().filter(|app| app.object.namespace == quota.namespace).collect();
-        let is_scoped = quota.at.list("spec.scopes").next().is_some() || quota.at.get("spec.scopeSelector").is_some();
-        for (key, at) in quota.at.get("spec.hard").into_iter().flat_map(At::entries).filter(|_| !apps.is_empty()) {
-            let Some((counted, hard)) = Counted::of(key).and_then(|it| Some((it, it.amount(at)?))) else { continue };
-            if is_scoped {
-                let used = quota.at.get("status.used").and_then(|used| counted.amount(used.key(key)?));
-                if used.unwrap_or(0) >= hard && hard > 0 {
-                    let reason = format!("`{}` is used up, and quotas with scopes are not simulated", quota.name);
-                    lost.push(Lost { field: "ResourceQuota".to_owned(), reason, spot: at.spot() });
-                }
-                continue;
-            }
-            let per_pod: Vec<String> =
-                apps.iter().map(|app| format!("{} = {}", app.name, counted.used_by(app))).collect();
-            let mut table = Table::new("[[resource_quota]]");
-            table.taken("name", quoted(&format!("{}/{} ({key})", quota.namespace, quota.name)), quota.at.spot());
-            table.taken("hard", hard, at.spot());
-            table.taken("per_pod", format!("{{ {} }}", per_pod.join(", ")), quota.at.spot());
-            tables.push((quota.namespace, table));
-        }
+    // Objects are sorted by namespace.
+    for objects in objects.chunk_by(|one, other| one.namespace == other.namespace) {
+        let of_kind = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
+        let Some(first) = of_kind(Kind::Quota).chain(of_kind(Kind::LimitRange)).next() else { continue };
+        let apps: Vec<&App<'_>> = apps.iter().filter(|app| app.object.namespace == first.namespace).collect();
+        let namespace = Namespace { apps, ranges: of_kind(Kind::LimitRange).collect() };
+        let mut own: Vec<Table> = namespace.ranges.iter().filter_map(|range| namespace.limit_range(range)).collect();
+        of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.quota(quota, lost)));
+        tables.extend(own.into_iter().map(|table| (first.namespace, table)));
     }
     tables
+}
+
+/// The workloads and LimitRanges of one namespace.
+struct Namespace<'n, 'a> {
+    apps: Vec<&'n App<'a>>,
+    ranges: Vec<&'n Object<'a>>,
+}
+
+impl Namespace<'_, '_> {
+    /// A limit of zero for the workloads whose new pods a LimitRange rejects.
+    fn limit_range(&self, range: &Object<'_>) -> Option<Table> {
+        let rejected = self.apps.iter().filter(|app| limit_ranges::rejects(range, &self.ranges, app.pod));
+        let name = format!("{}/{}", range.namespace, range.name);
+        let mut table = table(range, &name, 0, rejected.map(|app| (*app, 1)))?;
+        table.taken("kind", "\"LimitRange\"", range.at.spot());
+        Some(table)
+    }
+
+    fn quota(&self, quota: &Object<'_>, lost: &mut Vec<Lost>) -> Vec<Table> {
+        let mut tables = Vec::new();
+        let is_scoped = quota.at.list("spec.scopes").next().is_some() || quota.at.get("spec.scopeSelector").is_some();
+        for (key, at) in quota.at.get("spec.hard").into_iter().flat_map(At::entries) {
+            let Some((counted, hard)) = Counted::of(key).and_then(|it| Some((it, it.amount(at)?))) else { continue };
+            let used = quota.at.get("status.used").and_then(|used| counted.amount(used.key(key)?));
+            if !is_scoped {
+                // A pod that does not declare what the quota counts is rejected, like one that exceeds it alone.
+                let per_pod =
+                    self.apps.iter().map(|app| (*app, counted.used_by(app, &self.ranges).unwrap_or(hard + 1)));
+                tables.extend(table(quota, &format!("{}/{} ({key})", quota.namespace, quota.name), hard, per_pod));
+            } else if hard > 0 && used.is_some_and(|used| used >= hard) {
+                let reason = format!("`{}` is used up, and quotas with scopes are not simulated", quota.name);
+                lost.push(Lost { field: "ResourceQuota".to_owned(), reason, spot: at.spot() });
+            }
+        }
+        tables
+    }
+}
+
+/// A `[[resource_quota]]` table, unless it would apply to no workload.
+fn table<'n>(
+    object: &Object<'_>,
+    name: &str,
+    hard: u64,
+    per_pod: impl Iterator<Item = (&'n App<'n>, u64)>,
+) -> Option<Table> {
+    let per_pod: Vec<String> = per_pod.map(|(app, amount)| format!("{} = {amount}", app.name)).collect();
+    let (mut table, spot) = (Table::new("[[resource_quota]]"), object.at.spot());
+    table.taken("name", quoted(name), spot);
+    table.taken("hard", hard, spot);
+    table.taken("per_pod", format!("{{ {} }}", per_pod.join(", ")), spot);
+    (!per_pod.is_empty()).then_some(table)
 }

@@ -9,6 +9,9 @@ use crate::scenario::lower::Lower;
 use crate::world::ids::AppId;
 use crate::world::spec::{Quota, Spec};
 
+/// The kinds of object that can reject new pods. The first is the default.
+pub(super) const KINDS: [&str; 2] = ["ResourceQuota", "LimitRange"];
+
 /// Reads every table. Each is one hard limit, in any unit, with what one pod of each workload uses of it.
 pub(in crate::scenario) fn quotas(lower: &mut Lower<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Quota> {
     let mut quotas = Vec::new();
@@ -20,13 +23,15 @@ pub(in crate::scenario) fn quotas(lower: &mut Lower<'_>, item: &Item<'_>, spec: 
             item.value().into_iter().for_each(|value| lower.page.line(&format!("{key} = {}", printed_value(value))));
             item
         });
+        let kind = reader.optional("kind").choice(&KINDS.map(|kind| (kind, kind))).unwrap_or(KINDS[0]);
+        lower.page.line(&format!("kind = \"{kind}\""));
         reader.finish();
         let per_pod = per_pod.entries().into_iter().filter_map(|(key, amount)| {
             let app = Reference { name: key.name.clone(), place: key.place }.resolve(&apps, "workload", lower.problems);
             app.zip(amount.u64(0..=u64::MAX))
         });
         let (name, hard) = (name.string().unwrap_or_default().to_owned(), hard.u64(0..=u64::MAX).unwrap_or(0));
-        quotas.push(Quota { name, hard, per_pod: per_pod.collect() });
+        quotas.push(Quota { kind, name, hard, per_pod: per_pod.collect() });
     }
     quotas
 }

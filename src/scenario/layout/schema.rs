@@ -4,6 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::nodes::{CPU_MAX, MEMORY_MAX, PODS_MAX};
 use super::pods::{POLICIES, STATES};
+use super::quota::KINDS;
 use crate::scenario::schema::{VERSION, closed};
 
 fn strings(description: &str) -> Json {
@@ -121,6 +122,7 @@ pub(in crate::scenario) fn quotas() -> Json {
     let quota = json!({
         "name": { "type": "string", "description": "Name of the ResourceQuota and of its limited resource, as shown \
             in messages." },
+        "kind": { "enum": KINDS, "default": KINDS[0], "description": "The kind of object that sets the limit." },
         "hard": { "type": "integer", "minimum": 0, "description": "The ResourceQuota's hard limit, in any unit." },
         "per_pod": {
             "type": "object", "additionalProperties": { "type": "integer", "minimum": 0 },

@@ -140,6 +140,8 @@ pub(crate) enum Health {
 /// One hard limit of a ResourceQuota.
 #[derive(Clone, Debug)]
 pub(crate) struct Quota {
+    /// The kind of object that sets the limit, for messages.
+    pub(crate) kind: &'static str,
     pub(crate) name: String,
     pub(crate) hard: u64,
     /// What one pod of each workload uses, in the unit of `hard`.
