@@ -43,6 +43,7 @@ mod strategy;
 mod tests;
 mod traffic;
 mod traffic_records;
+mod unrelated;
 mod webhook;
 
 pub use beside::Beside;
