@@ -236,7 +236,8 @@ static NLB_LOCAL: Section = Section {
     ),
     optionals: &[],
 };
-const NLB_LOCAL_CHECKS: &str = "kubernetes/cloud-provider-aws pkg/providers/v1/aws.go, buildNLBHealthCheckConfiguration";
+const NLB_LOCAL_CHECKS: &str =
+    "kubernetes/cloud-provider-aws pkg/providers/v1/aws.go, buildNLBHealthCheckConfiguration";
 static NLB_IP: Section = Section {
     entry: &table(
         "nlb-ip",
@@ -274,12 +275,24 @@ const fn nlb(source: &'static str, policy: &'static str, checks: Checks, to_pods
         readiness_gate: NO_GATE,
     })
 }
-static NLB_SETTINGS: [Setting; 17] =
-    nlb(INTREE, "\"Cluster\"", Checks { interval: "\"30s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" }, "false");
-static NLB_LOCAL_SETTINGS: [Setting; 17] =
-    nlb(NLB_LOCAL_CHECKS, "\"Local\"", Checks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "2", healthy: "2" }, "false");
-static NLB_IP_SETTINGS: [Setting; 17] =
-    nlb(AWS_SERVICE, "\"Cluster\"", Checks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" }, "true");
+static NLB_SETTINGS: [Setting; 17] = nlb(
+    INTREE,
+    "\"Cluster\"",
+    Checks { interval: "\"30s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" },
+    "false",
+);
+static NLB_LOCAL_SETTINGS: [Setting; 17] = nlb(
+    NLB_LOCAL_CHECKS,
+    "\"Local\"",
+    Checks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "2", healthy: "2" },
+    "false",
+);
+static NLB_IP_SETTINGS: [Setting; 17] = nlb(
+    AWS_SERVICE,
+    "\"Cluster\"",
+    Checks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" },
+    "true",
+);
 
 static ALB: Section = Section {
     entry: &table(

@@ -23,7 +23,8 @@ const ANNOTATIONS: [(&str, Cloud); 5] = [
 ];
 /// Namespace labels that make the AWS Load Balancer Controller and EKS Auto Mode inject readiness gates.
 /// Source of the first: aws-load-balancer-controller `docs/deploy/pod_readiness_gate.md`.
-const GATE_LABELS: [&str; 2] = ["elbv2.k8s.aws/pod-readiness-gate-inject", "eks.amazonaws.com/pod-readiness-gate-inject"];
+const GATE_LABELS: [&str; 2] =
+    ["elbv2.k8s.aws/pod-readiness-gate-inject", "eks.amazonaws.com/pod-readiness-gate-inject"];
 /// The draining timeout of a Classic ELB that enables draining without setting one, in seconds; AWS's default.
 const ELB_DRAINING: u64 = 300;
 
@@ -33,8 +34,12 @@ const CHECK_KEYS: [&str; 4] = ["interval", "timeout", "unhealthy_threshold", "he
 const AWS_CHECKS: [&str; 4] =
     ["healthcheck-interval", "healthcheck-timeout", "healthcheck-unhealthy-threshold", "healthcheck-healthy-threshold"];
 /// Source: aws-load-balancer-controller `docs/guide/ingress/annotations.md`.
-const ALB_CHECKS: [&str; 4] =
-    ["healthcheck-interval-seconds", "healthcheck-timeout-seconds", "unhealthy-threshold-count", "healthy-threshold-count"];
+const ALB_CHECKS: [&str; 4] = [
+    "healthcheck-interval-seconds",
+    "healthcheck-timeout-seconds",
+    "unhealthy-threshold-count",
+    "healthy-threshold-count",
+];
 /// Fields of a BackendConfig's `healthCheck`.
 const GOOGLE_CHECKS: [&str; 4] = ["checkIntervalSec", "timeoutSec", "unhealthyThreshold", "healthyThreshold"];
 
@@ -225,7 +230,8 @@ pub(super) fn rows(app: &mut App<'_>, balancers: &[Balancer], lookup: &Lookup<'_
         chosen.set("readiness_gate", true.to_string(), at.spot());
     }
     if let Some(other) = balancers.iter().find(|it| it.targets != Targets::Unknown && it.preset != chosen.preset) {
-        let reason = format!("only the workload's `{}` load balancer is simulated, not its `{}`", chosen.preset, other.preset);
+        let reason =
+            format!("only the workload's `{}` load balancer is simulated, not its `{}`", chosen.preset, other.preset);
         app.table.lose("second load balancer", reason, other.spot);
     }
     app.table.rows.append(&mut chosen.table.rows);

@@ -25,12 +25,18 @@ impl Rule {
     /// The error completes a sentence about the PodDisruptionBudget.
     fn of(budget: &Object<'_>) -> Result<Rule, &'static str> {
         let (key, at) = match (budget.at.get("spec.minAvailable"), budget.at.get("spec.maxUnavailable")) {
-            (Some(_), Some(_)) => return Err("sets both minAvailable and maxUnavailable, which the API server rejects"),
+            (Some(_), Some(_)) => {
+                return Err("sets both minAvailable and maxUnavailable, which the API server rejects");
+            }
             (Some(at), None) => (MIN_AVAILABLE, at),
             (None, Some(at)) => (MAX_UNAVAILABLE, at),
             // The API server accepts this, and then allows no disruptions. Measured on Kubernetes 1.34.3.
             (None, None) => {
-                return Ok(Rule { key: MAX_UNAVAILABLE, value: "0".to_owned(), origin: Origin::Taken(budget.at.spot()) });
+                return Ok(Rule {
+                    key: MAX_UNAVAILABLE,
+                    value: "0".to_owned(),
+                    origin: Origin::Taken(budget.at.spot()),
+                });
             }
         };
         let value = count_or_share(at).ok_or("has no valid minAvailable or maxUnavailable")?;
@@ -43,7 +49,9 @@ impl Rule {
             Ok(least) if self.key == MIN_AVAILABLE => Rule {
                 key: MAX_UNAVAILABLE,
                 value: selected.saturating_sub(least).to_string(),
-                origin: Origin::guess(format!("the PodDisruptionBudget requires {least} of the {selected} pods it selects")),
+                origin: Origin::guess(format!(
+                    "the PodDisruptionBudget requires {least} of the {selected} pods it selects"
+                )),
             },
             Ok(_) | Err(_) => self,
         }

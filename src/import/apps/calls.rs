@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 
 use super::lookup::Lookup;
 use super::services::Service;
-use super::{App, roles};
+use super::{App, live, roles};
 use crate::import::node::At;
 
 /// The indexes of each calling workload and the workload that it calls.
 pub(super) fn calls(apps: &[App<'_>], services: &[Service<'_>], lookup: &Lookup<'_>) -> BTreeSet<(usize, usize)> {
     let mut found = BTreeSet::new();
-    for (caller, app) in apps.iter().enumerate().filter(|(_, app)| roles::is_running(app)) {
+    for (caller, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
         for (name, text) in configuration(app, lookup) {
             for service in services.iter().filter(|service| names(name, text, app.object.namespace, service)) {
                 let is_called = |called: &&usize| {

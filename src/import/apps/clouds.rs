@@ -17,11 +17,15 @@ pub(in crate::import) enum Cloud {
 /// Providers as `spec.providerID` and kOps name them.
 const PROVIDERS: [(&str, Cloud); 3] = [("aws", Cloud::Aws), ("gce", Cloud::Google), ("azure", Cloud::Azure)];
 /// Prefixes of the node labels that managed services set.
-const NODE_LABELS: [(&str, Cloud); 3] =
-    [("eks.amazonaws.com/", Cloud::Aws), ("cloud.google.com/gke-", Cloud::Google), ("kubernetes.azure.com/", Cloud::Azure)];
+const NODE_LABELS: [(&str, Cloud); 3] = [
+    ("eks.amazonaws.com/", Cloud::Aws),
+    ("cloud.google.com/gke-", Cloud::Google),
+    ("kubernetes.azure.com/", Cloud::Azure),
+];
 /// Prefixes of the strategies that determine the kind of load balancer. The other EKS strategies do not: there it
 /// depends on whether the AWS Load Balancer Controller is installed.
-const STRATEGIES: [(&str, Cloud); 3] = [("eks-auto", Cloud::AwsAutoMode), ("gke-", Cloud::Google), ("aks-", Cloud::Azure)];
+const STRATEGIES: [(&str, Cloud); 3] =
+    [("eks-auto", Cloud::AwsAutoMode), ("gke-", Cloud::Google), ("aks-", Cloud::Azure)];
 
 /// The cloud that the input names, or else the one that `--strategy` implies.
 pub(in crate::import) fn detect(lookup: &Lookup<'_>, strategy: Option<&str>) -> Option<Known<Cloud>> {
@@ -41,7 +45,9 @@ pub(in crate::import) fn detect(lookup: &Lookup<'_>, strategy: Option<&str>) -> 
 
 fn of_node(node: Object<'_>) -> Option<Known<Cloud>> {
     let mut labels = node.at.get("metadata.labels").into_iter().flat_map(At::entries);
-    if let Some((_, at)) = labels.clone().find(|it| it.0 == "eks.amazonaws.com/compute-type" && it.1.text() == Some("auto")) {
+    if let Some((_, at)) =
+        labels.clone().find(|it| it.0 == "eks.amazonaws.com/compute-type" && it.1.text() == Some("auto"))
+    {
         return Some(Known::taken(Cloud::AwsAutoMode, at.spot()));
     }
     match node.at.get("spec.providerID") {

@@ -9,7 +9,7 @@ use super::lookup::Lookup;
 use super::routers::{Router, Routers};
 use super::routes::{Carrier, Resolver, Route};
 use super::services::Service;
-use super::{App, calls, roles};
+use super::{App, calls, live, roles};
 use crate::import::naming::Names;
 use crate::import::objects::Object;
 use crate::import::sheet::{Known, Lost, quoted};
@@ -72,7 +72,8 @@ pub(in crate::import) fn rows<'a>(
         entries[called].callers.push(apps[caller].name.clone());
     }
     let pairs = || services.iter().flat_map(|service| service.apps.iter().map(move |index| (service, *index)));
-    let served: Vec<_> = pairs().filter(|(service, index)| roles::exemption(&apps[*index], service).is_none()).collect();
+    let served: Vec<_> =
+        pairs().filter(|(service, index)| roles::exemption(&apps[*index], service).is_none()).collect();
     // Each kind of Service adds clients only where the more public kinds have added none.
     for kind in ["LoadBalancer", "NodePort", "ClusterIP"] {
         for &(service, index) in served.iter().filter(|(service, _)| service.kind() == kind) {
@@ -99,7 +100,7 @@ pub(in crate::import) fn rows<'a>(
 /// Adds the clients of a route. The route shows that its backend has clients, whatever the backend's role.
 fn follow(route: &Route<'_, '_>, apps: &[App<'_>], lookup: &Lookup<'_>, entries: &mut [Entries]) {
     let Route { object, carrier, backend } = route;
-    for &index in backend.apps.iter().filter(|index| roles::is_running(&apps[**index])) {
+    for &index in backend.apps.iter().filter(|index| live::has_ready_pod(&apps[**index])) {
         let balancer = match *carrier {
             Carrier::Router(router) if router.app != index => {
                 entries[router.app].router = Some(router);
@@ -143,7 +144,12 @@ fn write(app: &mut App<'_>, mut entries: Entries, lookup: &Lookup<'_>) {
         group("users", format!("\"outside\", via = {}", quoted(router)), *rps, unknown_rate);
     }
     if let Some(rps) = entries.internal {
-        group("users", quoted("pool:clients"), rps, "the input does not show which clients call this Service, or how often");
+        group(
+            "users",
+            quoted("pool:clients"),
+            rps,
+            "the input does not show which clients call this Service, or how often",
+        );
     }
     for caller in &entries.callers {
         let reason = format!("{caller} is configured with this Service's address; {unknown_rate}");

@@ -110,7 +110,9 @@ fn steps(command: &[&str]) -> Vec<Step> {
     let is_shell = command.first().is_some_and(|program| SHELLS.contains(&base_name(program)));
     let takes_script = |flag: &&str| flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c');
     match command.iter().position(takes_script).filter(|_| is_shell) {
-        Some(flag) => command[flag + 1..].iter().find(|word| !word.starts_with('-')).map_or(Vec::new(), |it| script(it)),
+        Some(flag) => {
+            command[flag + 1..].iter().find(|word| !word.starts_with('-')).map_or(Vec::new(), |it| script(it))
+        }
         None => vec![step(command)],
     }
 }
@@ -126,7 +128,8 @@ fn script(text: &str) -> Vec<Step> {
         // What follows `||` runs only after a failure.
         let pipeline = list.trim_end_matches([';', '&']).split("||").next().unwrap_or_default();
         for command in pipeline.split('|') {
-            let words: Vec<&str> = command.split_whitespace().map(|it| it.trim_matches(['"', '\'', '(', ')'])).collect();
+            let words: Vec<&str> =
+                command.split_whitespace().map(|it| it.trim_matches(['"', '\'', '(', ')'])).collect();
             let rest = without(&words, &KEYWORDS);
             steps.push(match step(without(rest, &WRAPPERS)) {
                 Step::Sleep(_) | Step::Work(_) if is_detached => Step::Instant,

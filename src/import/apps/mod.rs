@@ -1,5 +1,6 @@
 //! Workloads to apps: one file for each thing that an app's table says.
 
+pub(super) mod affinity;
 mod balancers;
 pub(super) mod budgets;
 mod calls;
@@ -7,12 +8,14 @@ pub(super) mod clouds;
 pub(super) mod entries;
 mod hook_events;
 pub(super) mod hooks;
+pub(super) mod live;
 pub(super) mod lookup;
 pub(super) mod mesh;
 pub(super) mod operated;
 pub(super) mod placement;
 pub(super) mod pod;
 pub(super) mod probes;
+pub(super) mod quotas;
 mod requests;
 mod roles;
 pub(super) mod rollout;
@@ -71,6 +74,8 @@ pub(super) struct App<'a> {
     pub(super) replicas: Known<u32>,
     /// The PodDisruptionBudget that selects its pods and no others.
     pub(super) budget: Option<Object<'a>>,
+    /// Its Pod objects in the input, without terminating and finished ones.
+    pub(super) pods: Vec<Object<'a>>,
     pub(super) table: Table,
 }
 

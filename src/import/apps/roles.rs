@@ -4,7 +4,7 @@
 //! workload must still be available after the upgrade, and webhooks are called by the simulated API server.
 
 use super::services::{Purpose, Service};
-use super::{App, Shape, budgets, image_name};
+use super::{App, Shape, budgets, image_name, live};
 use crate::import::node::At;
 
 /// Images of control planes whose proxies and agents keep working on their last configuration.
@@ -61,7 +61,7 @@ pub(super) fn exemption(app: &App<'_>, service: &Service<'_>) -> Option<Exemptio
         Purpose::AggregatedApi => Some(Exemption::AggregatedApi),
         Purpose::Monitoring => Some(Exemption::Monitoring),
     };
-    if !is_running(app) {
+    if !live::has_ready_pod(app) {
         Some(Exemption::NotRunning)
     } else if by_purpose.is_some() {
         by_purpose
@@ -77,11 +77,6 @@ pub(super) fn exemption(app: &App<'_>, service: &Service<'_>) -> Option<Exemptio
         let is_store = app.shape == Shape::StatefulSet && service.is_headless();
         (is_store && budgets::keeps_a_pod(app)).then_some(Exemption::ReplicatedStore)
     }
-}
-
-/// Whether the workload has a Ready pod when the simulation starts.
-pub(super) fn is_running(app: &App<'_>) -> bool {
-    super::live::starts_with_ready_pod(app)
 }
 
 /// Whether the workload only configures proxies or agents, so that no request passes through it.

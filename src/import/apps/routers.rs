@@ -1,6 +1,6 @@
 //! Ingress controllers and gateway proxies among the workloads.
 
-use super::{App, mesh, roles};
+use super::{App, live, mesh, roles};
 use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::selector::Selector;
@@ -31,7 +31,8 @@ static PRODUCTS: [Product; 7] = [
 const COMPANIONS: [&str; 8] =
     ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres"];
 /// Pod labels that name the Gateway which a proxy was created for.
-const GATEWAY_LABELS: [&str; 2] = ["gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name"];
+const GATEWAY_LABELS: [&str; 2] =
+    ["gateway.networking.k8s.io/gateway-name", "gateway.envoyproxy.io/owning-gateway-name"];
 
 /// A workload that can proxy requests to other workloads.
 #[derive(Clone, Copy, Debug)]
@@ -79,7 +80,11 @@ impl<'r, 'a> Routers<'r, 'a> {
             !PRODUCTS.iter().any(is_named) && ![ISTIO.class, ENVOY.class].contains(&router.product.class)
         };
         let all = || self.all.iter();
-        all().find(has_flag).or_else(|| all().find(|it| is_named(it.product))).or_else(|| all().find(serves_any)).copied()
+        all()
+            .find(has_flag)
+            .or_else(|| all().find(|it| is_named(it.product)))
+            .or_else(|| all().find(serves_any))
+            .copied()
     }
 
     /// The proxy of a Gateway API Gateway. `names` are its class and that class's controller.
@@ -106,7 +111,7 @@ impl<'r, 'a> Routers<'r, 'a> {
 /// Only the main container counts: an application with an Envoy sidecar is not an ingress controller.
 fn product(app: &App<'_>) -> Option<&'static Product> {
     let name = app.object.name;
-    if !roles::is_running(app) || roles::is_control_plane(app) || COMPANIONS.iter().any(|word| name.contains(word)) {
+    if !live::has_ready_pod(app) || roles::is_control_plane(app) || COMPANIONS.iter().any(|word| name.contains(word)) {
         return None;
     }
     let Some(main) = app.pod.list("containers").find(|container| !mesh::is_proxy(container)) else {

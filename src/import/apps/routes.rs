@@ -79,7 +79,9 @@ impl<'a> Resolver<'_, 'a> {
             let gateways = route.at.list("spec.gateways").filter_map(At::text).filter(|name| *name != "mesh");
             let carrier = |reference: &str| {
                 let (namespace, name) = reference.split_once('/').unwrap_or((route.namespace, reference));
-                self.routers.of_istio(self.lookup.get("Gateway", namespace, name)).map_or(Carrier::Unknown, Carrier::Router)
+                self.routers
+                    .of_istio(self.lookup.get("Gateway", namespace, name))
+                    .map_or(Carrier::Unknown, Carrier::Router)
             };
             gateways.map(carrier).collect()
         } else {

@@ -42,7 +42,11 @@ pub(in crate::import) struct Service<'a> {
 impl<'a> Service<'a> {
     /// `spec.type`: `LoadBalancer`, `NodePort` or `ClusterIP`.
     pub(in crate::import) fn kind(&self) -> &'a str {
-        self.object.at.text_at("spec.type").filter(|it| matches!(*it, "LoadBalancer" | "NodePort")).unwrap_or("ClusterIP")
+        self.object
+            .at
+            .text_at("spec.type")
+            .filter(|it| matches!(*it, "LoadBalancer" | "NodePort"))
+            .unwrap_or("ClusterIP")
     }
 
     pub(super) fn is_headless(&self) -> bool {
@@ -108,7 +112,8 @@ fn api_server_calls<'a>(lookup: &Lookup<'a>) -> BTreeMap<(&'a str, &'a str), Vec
     let configurations = lookup.all("MutatingWebhookConfiguration").chain(lookup.all("ValidatingWebhookConfiguration"));
     let admission = configurations.flat_map(|object| object.at.list("webhooks"));
     let conversion = lookup.all("CustomResourceDefinition").filter_map(|it| it.at.get("spec.conversion.webhook"));
-    let webhooks = admission.chain(conversion).filter_map(|it| Some((it.get("clientConfig.service")?, Purpose::Webhook)));
+    let webhooks =
+        admission.chain(conversion).filter_map(|it| Some((it.get("clientConfig.service")?, Purpose::Webhook)));
     let apis = lookup.all("APIService").filter_map(|it| Some((it.at.get("spec.service")?, Purpose::AggregatedApi)));
     let mut calls: BTreeMap<_, Vec<ApiCall<'a>>> = BTreeMap::new();
     for (service, purpose) in webhooks.chain(apis) {
@@ -133,6 +138,7 @@ fn purpose(service: &Object<'_>, port: At<'_>, calls: &[ApiCall<'_>]) -> Purpose
     }
     // Operators often create their webhook configuration at run time, so that it is not among the manifests.
     let is_internal = matches!(service.at.text_at("spec.type"), None | Some("ClusterIP"));
-    let is_named_webhook = names.chain([service.name]).any(|name| name.contains("webhook") || name.contains("admission"));
+    let is_named_webhook =
+        names.chain([service.name]).any(|name| name.contains("webhook") || name.contains("admission"));
     if is_internal && is_named_webhook && WEBHOOK_PORTS.contains(&number) { Purpose::Webhook } else { Purpose::Clients }
 }

@@ -61,7 +61,8 @@ pub(in crate::import) fn rows<'a>(
                 warnings.extend(warning(app, pre_stop, context));
             }
             Some((container, None)) if is_lame_duck(app, container, context.lookup) => {
-                let reason = "CoreDNS keeps answering after SIGTERM for its `lameduck` period, as kubeadm configures it";
+                let reason =
+                    "CoreDNS keeps answering after SIGTERM for its `lameduck` period, as kubeadm configures it";
                 app.table.guessed("pre_stop", seconds(COREDNS_LAMEDUCK), reason);
             }
             Some((_, None)) | None => {}
@@ -161,7 +162,8 @@ fn on_sigterm(app: &mut App<'_>, servers: &[At<'_>]) {
     if app.table.has("router") || !servers.is_empty() && servers.iter().all(is_graceful) {
         app.table.guessed("on_sigterm", "\"close-idle\"", "this server is known to shut down gracefully");
     } else {
-        let reason = "manifests do not specify SIGTERM handling; set \"drain\" if the process finishes in-flight requests";
+        let reason =
+            "manifests do not specify SIGTERM handling; set \"drain\" if the process finishes in-flight requests";
         app.table.guessed("on_sigterm", "\"exit\"", reason);
     }
 }

@@ -15,7 +15,8 @@ const DEFAULT_CLASS: [&str; 2] =
 const LOCAL: [&str; 7] =
     ["no-provisioner", "local-path", "local-storage", "openebs.io/local", "topolvm", "hostpath", "local.csi"];
 /// Parts of the names of provisioners and classes whose file systems any node can mount.
-const SHARED: [&str; 8] = ["efs.csi", "efs-", "filestore", "azure-file", "azurefile", "file.csi.azure", "nfs", "cephfs"];
+const SHARED: [&str; 8] =
+    ["efs.csi", "efs-", "filestore", "azure-file", "azurefile", "file.csi.azure", "nfs", "cephfs"];
 /// In-tree volume sources that are zonal even without a node affinity.
 const CLOUD_DISKS: [&str; 3] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk"];
 
@@ -101,7 +102,9 @@ fn of_claim(claim: At<'_>, lookup: &Lookup<'_>) -> Known<Binding> {
     };
     match provisioner {
         Some(at) => Known::taken(binding, at.spot()),
-        None if binding == Binding::Zone => Known::guessed(binding, "zonal disk (the StorageClass is not in the input)"),
+        None if binding == Binding::Zone => {
+            Known::guessed(binding, "zonal disk (the StorageClass is not in the input)")
+        }
         None => Known::guessed(binding, "based on the name of the StorageClass, which is not in the input"),
     }
 }

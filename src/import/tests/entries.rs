@@ -13,7 +13,12 @@ fn other(name: &str, image: &str) -> String {
 }
 
 fn annotated_service(annotations: &str, spec: &str) -> String {
-    object("v1", "Service", &format!("name: web, annotations: {{{annotations}}}"), &format!("spec: {{selector: {{app: web}}, {spec}}}"))
+    object(
+        "v1",
+        "Service",
+        &format!("name: web, annotations: {{{annotations}}}"),
+        &format!("spec: {{selector: {{app: web}}, {spec}}}"),
+    )
 }
 
 fn ingress(annotations: &str, spec: &str) -> String {
@@ -24,7 +29,12 @@ fn ingress(annotations: &str, spec: &str) -> String {
 fn gateway(class: &str) -> String {
     const API: &str = "gateway.networking.k8s.io/v1";
     object(API, "Gateway", "name: edge", &format!("spec: {{gatewayClassName: {class}}}"))
-        + &object(API, "HTTPRoute", "name: r", "spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web}]}]}")
+        + &object(
+            API,
+            "HTTPRoute",
+            "name: r",
+            "spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web}]}]}",
+        )
 }
 
 /// The `load_balancer` rows of `web`, given these objects beside its Deployment.
@@ -58,7 +68,8 @@ fn services_that_only_the_api_server_calls_get_no_clients() {
 
 #[test]
 fn a_workload_without_a_ready_pod_gets_no_clients() {
-    let unready = "spec: {containers: [{name: web}]}, status: {phase: Running, conditions: [{type: Ready, status: 'False'}]}";
+    let unready =
+        "spec: {containers: [{name: web}]}, status: {phase: Running, conditions: [{type: Ready, status: 'False'}]}";
     let broken = deployment("", "") + &object("v1", "Pod", "name: a, labels: {app: web}", unready);
     for idle in [deployment("", "  replicas: 0\n"), broken] {
         assert_eq!(of_web(&(idle + &service(", type: NodePort") + &ingress("", "")), "traffic.users"), "unset");
@@ -90,7 +101,8 @@ fn a_daemon_set_gets_clients_unless_it_serves_only_its_node() {
 #[test]
 fn a_headless_stateful_set_gets_clients_unless_a_budget_rules_out_an_outage() {
     let users = |kind, rule: &str| {
-        let budget = object("policy/v1", "PodDisruptionBudget", "name: b", &format!("spec: {{selector: {{}}, {rule}}}"));
+        let budget =
+            object("policy/v1", "PodDisruptionBudget", "name: b", &format!("spec: {{selector: {{}}, {rule}}}"));
         of_web(&(workload(kind, "", "  replicas: 3\n") + &service(", clusterIP: None") + &budget), "traffic.users")
     };
     assert_eq!(users("StatefulSet", "maxUnavailable: 1"), "unset");
@@ -107,7 +119,8 @@ fn an_application_with_an_envoy_sidecar_is_no_ingress_controller() {
 
 #[test]
 fn requests_pass_a_gateways_proxy_but_not_its_controller() {
-    let text = deployment("", "") + &service("") + &gateway("envoy") + &other("envoy-gateway", "envoyproxy/gateway:v1.5.0");
+    let text =
+        deployment("", "") + &service("") + &gateway("envoy") + &other("envoy-gateway", "envoyproxy/gateway:v1.5.0");
     assert_eq!(of_web(&text, "traffic.users"), EXTERNAL);
     let owner = "labels: {gateway.envoyproxy.io/owning-gateway-name: edge, ";
     let proxy = other("proxy", "envoyproxy/envoy:v1.35").replace("labels: {", owner);
@@ -137,7 +150,12 @@ fn gke_serves_ingresses_without_a_class_and_its_own_gateways() {
     let node = object("v1", "Node", "name: a", "spec: {providerID: 'gce://p/z/a'}");
     assert_eq!(balancer(&[&service(""), &ingress("", ""), &node]), "preset=google-http");
     assert_eq!(balancer(&[&service(""), &gateway("gke-l7-global-external-managed")]), "preset=google-http");
-    let config = object("cloud.google.com/v1", "BackendConfig", "name: c", "spec: {connectionDraining: {drainingTimeoutSec: 60}}");
+    let config = object(
+        "cloud.google.com/v1",
+        "BackendConfig",
+        "name: c",
+        "spec: {connectionDraining: {drainingTimeoutSec: 60}}",
+    );
     let configured = annotated_service("cloud.google.com/backend-config: '{\"default\": \"c\"}'", "");
     assert_eq!(balancer(&[&configured, &config, &ingress("", ""), &node]), "preset=google-http draining=60s");
 }
@@ -149,7 +167,10 @@ fn aws_services_get_the_checks_draining_and_gates_that_they_ask_for() {
     };
     assert_eq!(of(String::new(), "loadBalancerClass: eks.amazonaws.com/nlb", ""), "preset=nlb-ip");
     assert_eq!(of(String::new(), "loadBalancerClass: service.k8s.aws/nlb", ""), "preset=nlb interval=10s");
-    assert_eq!(of(format!("{AWS}-type: nlb"), "externalTrafficPolicy: Local", ""), "preset=nlb-local external_traffic_policy=Local");
+    assert_eq!(
+        of(format!("{AWS}-type: nlb"), "externalTrafficPolicy: Local", ""),
+        "preset=nlb-local external_traffic_policy=Local"
+    );
     let classic = format!(
         "{AWS}-healthcheck-unhealthy-threshold: '2', {AWS}-connection-draining-enabled: 'true', {AWS}-connection-draining-timeout: '60'"
     );

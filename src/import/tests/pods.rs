@@ -21,7 +21,8 @@ fn the_hook_of_the_container_with_the_target_port_counts() {
 #[test]
 fn a_hook_that_cannot_run_delays_nothing_and_is_reported() {
     let native = served("{name: web, lifecycle: {preStop: {sleep: {seconds: 10}}}}");
-    let node = |version| object("v1", "Node", "name: a", &format!("status: {{nodeInfo: {{kubeletVersion: {version}}}}}"));
+    let node =
+        |version| object("v1", "Node", "name: a", &format!("status: {{nodeInfo: {{kubeletVersion: {version}}}}}"));
     assert_eq!(of_web(&(native.clone() + &node("v1.30.0")), "pre_stop"), "\"10s\"");
     let one_word = served("{name: web, lifecycle: {preStop: {exec: {command: [sleep 15]}}}}");
     for text in [native + &node("v1.28.4"), one_word] {
@@ -37,7 +38,8 @@ fn events_show_that_a_hook_fails_unless_it_has_mostly_succeeded_since() {
         let rest = format!("reason: {reason}, lastTimestamp: '2026-01-01T10:0{minute}:00Z', {subject}");
         object("v1", "Event", &format!("name: {pod}.{}", reason.to_lowercase()), &rest)
     };
-    let pre_stop = |events: &[String]| of_web(&(served(&format!("{{name: web, {SLEEP}}}")) + &events.concat()), "pre_stop");
+    let pre_stop =
+        |events: &[String]| of_web(&(served(&format!("{{name: web, {SLEEP}}}")) + &events.concat()), "pre_stop");
     let failure = || event("FailedPreStopHook", "web-7b4cf-x7k2p", 3);
     let stops = |minute| event("Killing", "web-7b4cf-bbbbb", minute) + &event("Killing", "web-7b4cf-ccccc", minute);
     assert_eq!(pre_stop(&[failure()]), "\"0s\"");
@@ -71,7 +73,10 @@ fn live_pods_show_the_start_up_time_to_within_one_probe_period() {
 fn a_measured_start_up_does_not_fail_the_liveness_probe_that_the_live_pods_passed() {
     let text = served("{name: web, readinessProbe: {periodSeconds: 5}, livenessProbe: {periodSeconds: 5}}");
     assert_eq!(of_web(&(text.clone() + &live_pod("a", "10:00:08")), "liveness"), "{ period = \"5s\" }");
-    assert_eq!(of_web(&(text + &live_pod("a", "10:01:00")), "liveness"), "{ initial_delay = \"60s\", period = \"5s\" }");
+    assert_eq!(
+        of_web(&(text + &live_pod("a", "10:01:00")), "liveness"),
+        "{ initial_delay = \"60s\", period = \"5s\" }"
+    );
 }
 
 #[test]
@@ -81,13 +86,16 @@ fn requests_follow_the_schedulers_arithmetic() {
     assert_eq!(cpu(&asks(1800), ""), "1800");
     assert_eq!(cpu("resources: {limits: {cpu: 2}}", ""), "2000");
     assert_eq!(cpu(&format!("resources: {{limits: {{cpu: 2}}}}, containers: [{{name: a, {}}}]", asks(100)), ""), "100");
-    let (sidecar, init) = (format!("{{name: s, restartPolicy: Always, {}}}", asks(800)), format!("{{name: i, {}}}", asks(1000)));
+    let (sidecar, init) =
+        (format!("{{name: s, restartPolicy: Always, {}}}", asks(800)), format!("{{name: i, {}}}", asks(1000)));
     assert_eq!(cpu(&format!("initContainers: [{sidecar}, {init}]"), ""), "1800");
     assert_eq!(cpu(&format!("initContainers: [{init}, {sidecar}]"), ""), "1000");
-    let range = |item: &str| object("v1", "LimitRange", "name: l", &format!("spec: {{limits: [{{type: Container, {item}}}]}}"));
+    let range =
+        |item: &str| object("v1", "LimitRange", "name: l", &format!("spec: {{limits: [{{type: Container, {item}}}]}}"));
     assert_eq!(cpu("", &range("default: {cpu: 1800m}, defaultRequest: {memory: 1Gi}")), "1800");
     assert_eq!(cpu("", &range("max: {cpu: 2}, min: {cpu: 100m}")), "2000");
-    let injected = live_pod("a", "10:00:01").replace("[{name: web}]", &format!("[{{name: web}}, {{name: proxy, {}}}]", asks(250)));
+    let injected =
+        live_pod("a", "10:00:01").replace("[{name: web}]", &format!("[{{name: web}}, {{name: proxy, {}}}]", asks(250)));
     assert_eq!(cpu("", &injected), "250");
 }
 
@@ -109,7 +117,8 @@ fn a_bound_volume_restricts_its_pod_by_its_node_affinity_alone() {
         let claim = object("v1", "PersistentVolumeClaim", "name: data-web-0", &claim);
         of_web(&(set + &claim + &object("v1", "PersistentVolume", "name: pv", &format!("spec: {{{spec}}}"))), "volume")
     };
-    let pinned = |key| format!("nodeAffinity: {{required: {{nodeSelectorTerms: [{{matchExpressions: [{{key: {key}}}]}}]}}}}");
+    let pinned =
+        |key| format!("nodeAffinity: {{required: {{nodeSelectorTerms: [{{matchExpressions: [{{key: {key}}}]}}]}}}}");
     assert_eq!(volume("ReadWriteOnce", "nfs: {server: files}"), "\"none\"");
     assert_eq!(volume("ReadWriteOnce", &pinned("topology.ebs.csi.aws.com/zone")), "{}");
     assert_eq!(volume("ReadWriteMany", &pinned("topology.topolvm.io/node")), "{ binds = \"node\" }");
@@ -118,7 +127,10 @@ fn a_bound_volume_restricts_its_pod_by_its_node_affinity_alone() {
 #[test]
 fn a_budget_without_a_rule_blocks_and_one_without_a_selector_protects_nothing() {
     let pdb = |api: &str, spec: &str| {
-        of_web(&(deployment("", "") + &object(api, "PodDisruptionBudget", "name: b", &format!("spec: {{{spec}}}"))), "pdb")
+        of_web(
+            &(deployment("", "") + &object(api, "PodDisruptionBudget", "name: b", &format!("spec: {{{spec}}}"))),
+            "pdb",
+        )
     };
     assert_eq!(pdb("policy/v1", "selector: {matchLabels: {app: web}}"), "{ max_unavailable = 0 }");
     assert_eq!(pdb("policy/v1", "maxUnavailable: 1"), "unset");

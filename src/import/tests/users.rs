@@ -32,8 +32,7 @@ fn annotations_choose_the_balancer() {
 
 #[test]
 fn without_annotations_the_cloud_chooses_the_balancer() {
-    for (provider, preset) in [("gce", "google"), ("azure", "azure"), ("aws", "elb-classic"), ("metal", "generic")]
-    {
+    for (provider, preset) in [("gce", "google"), ("azure", "azure"), ("aws", "elb-classic"), ("metal", "generic")] {
         let node = format!(
             "---\napiVersion: v1\nkind: Node\nmetadata: {{name: a}}\nspec: {{providerID: '{provider}://x/y'}}\n"
         );

@@ -401,7 +401,18 @@ fn new_backend(target: Target, name: Name, app: AppId, ctx: &Ctx<'_>) -> Backend
     let interval = ctx.spec.apps[app].balancer.as_ref().map_or(NODE_SYNC, |spec| spec.interval);
     let phase = Time::ZERO + ctx.draw(Purpose::Phase, name, 1).span_below(interval);
     let (registered, generation) = (Time::ZERO, 0);
-    Backend { target, name, phase, wanted: false, registered, is_registered: false, passes: false, used: false, becomes: false, generation }
+    Backend {
+        target,
+        name,
+        phase,
+        wanted: false,
+        registered,
+        is_registered: false,
+        passes: false,
+        used: false,
+        becomes: false,
+        generation,
+    }
 }
 
 /// Whether a health check of this target passes. A node passes if its node port answers and, under the Local policy, it
