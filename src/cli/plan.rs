@@ -101,14 +101,10 @@ impl Source {
         words.extend(input_words(plan));
         words.extend(plan.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
         let command = reproduce(&words);
-        let doubts = match imported.messages.len() {
-            0 => String::new(),
-            1 => ", 1 warning".to_owned(),
-            count => format!(", {count} warnings"),
-        };
+        let shown = imported.warnings().filter(|warning| warning.code != rollproof::import::code::NOT_LISTED);
+        shown.for_each(|warning| terminal.note(&warning.to_string()));
         let line = imported.line();
-        terminal
-            .note(&format!("imported: {line}{doubts}\n  run `{}` to see the source of each value", escaped(&command)));
+        terminal.note(&format!("imported: {line}\n  run `{}` to see the source of each value", escaped(&command)));
         Ok(Source::Manifests(Box::new(imported)))
     }
 

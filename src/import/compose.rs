@@ -2,9 +2,10 @@
 
 use super::apps::lookup::Lookup;
 use super::apps::{
-    App, Shape, affinity, budgets, clouds, entries, live, mesh, operated, placement, pod, probes, quotas, rollout,
-    scaling, services, termination, unsaid, volumes, webhooks, workloads,
+    App, Shape, affinity, budgets, clouds, custom, entries, live, mesh, operated, placement, pod, probes, quotas,
+    rollout, scaling, services, termination, volumes, webhooks, workloads,
 };
+use super::fields;
 use super::inventory::Inventory;
 use super::machines::{self, Cluster, Pool};
 use super::message::{Message, code};
@@ -12,7 +13,7 @@ use super::node::At;
 use super::objects::Object;
 use super::plan::{self, Plan};
 use super::room;
-use super::sheet::{Known, Lost, Origin, Table, quoted};
+use super::sheet::{Known, Origin, Table, quoted};
 use super::workload::{Workload, workload};
 
 /// A scenario in tables, and what is to be said of the objects.
@@ -29,7 +30,9 @@ pub(super) struct Composed {
 pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At<'_>) -> String) -> Composed {
     let mut cluster = machines::cluster(objects);
     let (mut apps, mut messages) = workloads::workloads(objects, place);
-    let mut lost = std::mem::take(&mut cluster.lost);
+    // Collects what is not simulated and belongs to no workload.
+    let mut general = Table { lost: std::mem::take(&mut cluster.lost), ..Table::new("[cluster]") };
+    general.gaps = custom::gaps(objects, &apps);
     let operated = operated::operated(objects, &apps);
     add(&mut apps, operated);
     let lookup = Lookup::new(objects);
@@ -39,22 +42,23 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
         mesh::rows(app, objects, cluster.version.as_ref().map(|version| version.value));
         rollout::rows(app);
         volumes::rows(app, &lookup);
-        unsaid::rows(app);
     }
     let services = services::services(objects, &mut apps, &lookup);
-    scaling::rows(&mut apps, &services, objects, &mut lost);
-    unsaid::services(&mut apps, &services);
-    let budgets = budgets::rows(&mut apps, objects, &mut lost);
+    scaling::rows(&mut apps, &services, objects, &mut general.lost);
+    let budgets = budgets::rows(&mut apps, objects, &mut general, &mut |at, text| {
+        messages.push(Message::warning(code::DOUBTFUL, place(at), text))
+    });
     let context = entries::Context { objects, lookup: &lookup, cloud: clouds::detect(&lookup, plan.strategy) };
-    let needs_clients = entries::rows(&mut apps, &services, &context, &mut lost);
+    let needs_clients = entries::rows(&mut apps, &services, &context, &mut general);
+    fields::report(objects, &mut apps, &services, &mut general);
     apps.iter_mut().for_each(probes::rows);
     let context = termination::Context { lookup: &lookup, version: plan::from(&cluster, plan).value, place };
     messages.extend(termination::rows(&mut apps, &services, &context));
-    let webhooks = webhooks::tables(objects, &apps, &services, &mut lost);
+    let webhooks = webhooks::tables(objects, &apps, &services, &mut general.lost);
     let runs_on_masters = cluster.masters.as_ref().is_some_and(|masters| masters.schedulable.is_some());
     room::fill(&mut cluster.pools, &apps, runs_on_masters);
     let inventory = Inventory::of(&cluster, &apps);
-    let quotas = quotas::tables(objects, &apps, &mut lost);
+    let quotas = quotas::tables(objects, &apps, &mut general.gaps);
     affinity::rows(&mut apps, objects, &inventory);
     for app in &mut apps {
         placement::rows(app, &inventory);
@@ -70,7 +74,7 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     }
     let workers = cluster.pools.iter().filter_map(|pool| Some(pool.count.as_ref()?.value)).sum::<u32>();
     let machines = workers + cluster.masters.as_ref().map_or(0, |masters| masters.count.value);
-    let mut tables = vec![plan::head(&cluster), whole(&cluster, plan, &inventory, lost)];
+    let mut tables = vec![plan::head(&cluster), whole(&cluster, plan, &inventory, general)];
     tables.extend(cluster.pools.iter().map(|pool| pool_table(pool, &inventory, !cluster.actors.is_empty())));
     tables.extend(needs_clients.then(clients));
     let count = apps.len();
@@ -143,8 +147,7 @@ fn replicas(app: &mut App<'_>) {
     app.table.rows.splice(after..after, table.rows);
 }
 
-fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, lost: Vec<Lost>) -> Table {
-    let mut table = Table::new("[cluster]");
+fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, mut table: Table) -> Table {
     plan::versions(&mut table, cluster, plan);
     match &cluster.masters {
         Some(masters) => {
@@ -173,7 +176,6 @@ fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, lost: Vec<Lo
     inventory.control_plane_rows(cluster, &mut table);
     table.guessed("allow_pending_pods", true, "a pod that fits on no node stays Pending, as in Kubernetes");
     table.rows.extend(cluster.settings.iter().cloned());
-    table.lost = lost;
     table
 }
 

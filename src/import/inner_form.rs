@@ -45,7 +45,9 @@ fn lowered(key: &str) -> Box<str> {
     match key {
         "HTTPGet" => "httpGet".into(),
         "TCPSocket" => "tcpSocket".into(),
-        "NFS" | "RBD" | "FC" => key.to_lowercase().into(),
+        "DNSPolicy" => "dnsPolicy".into(),
+        "DNSConfig" => "dnsConfig".into(),
+        "NFS" | "RBD" | "FC" | "TTY" | "ISCSI" | "UID" => key.to_lowercase().into(),
         _ if key.contains(['.', '/', '-', '_']) => key.into(),
         _ => key.chars().enumerate().map(|(at, c)| if at == 0 { c.to_ascii_lowercase() } else { c }).collect(),
     }

@@ -16,6 +16,8 @@ pub(super) enum Kind {
     Ingress,
     /// HTTPRoute and its like, VirtualService: from a gateway to Services.
     Route,
+    /// A class, gateway or backend policy that an Ingress or route refers to.
+    Routing,
     Autoscaler,
     ScaledObject,
     Webhooks,
@@ -41,11 +43,11 @@ pub(super) enum Kind {
     Kubeadm,
     /// A cluster in containers on one machine.
     Local,
-    /// It has nothing that a scenario could say.
+    /// Known to be irrelevant to upgrades; see [`IRRELEVANT`].
     Idle,
     /// It stands for objects that a program makes.
     Unrendered,
-    /// Nobody here knows it; an operator may make pods of it.
+    /// Not classified, and so unsupported. An operator may run pods for it.
     Other,
 }
 
@@ -67,6 +69,11 @@ impl Kind {
             ("networking.k8s.io" | "extensions", "Ingress") | ("route.openshift.io", "Route") => Kind::Ingress,
             ("gateway.networking.k8s.io", "HTTPRoute" | "GRPCRoute" | "TCPRoute" | "TLSRoute")
             | ("networking.istio.io", "VirtualService") => Kind::Route,
+            ("networking.k8s.io", "IngressClass")
+            | ("gateway.networking.k8s.io", "Gateway" | "GatewayClass")
+            | ("networking.istio.io", "Gateway")
+            | ("cloud.google.com", "BackendConfig")
+            | ("networking.gke.io", "GCPBackendPolicy") => Kind::Routing,
             ("autoscaling", "HorizontalPodAutoscaler") => Kind::Autoscaler,
             ("keda.sh", "ScaledObject") => Kind::ScaledObject,
             ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration" | "MutatingWebhookConfiguration") => {
@@ -104,7 +111,7 @@ impl Kind {
             | ("kustomize.toolkit.fluxcd.io", "Kustomization")
             | ("argoproj.io", "Application" | "ApplicationSet") => Kind::Unrendered,
             ("kind.x-k8s.io", "Cluster") => Kind::Local,
-            _ if is_idle(group, kind) => Kind::Idle,
+            _ if is_irrelevant(group, kind) => Kind::Idle,
             _ => Kind::Other,
         }
     }
@@ -132,6 +139,7 @@ impl Kind {
             | Kind::Service
             | Kind::Ingress
             | Kind::Route
+            | Kind::Routing
             | Kind::Autoscaler
             | Kind::ScaledObject
             | Kind::Webhooks
@@ -165,6 +173,7 @@ impl Kind {
             | Kind::Service
             | Kind::Ingress
             | Kind::Route
+            | Kind::Routing
             | Kind::Autoscaler
             | Kind::ScaledObject
             | Kind::Webhooks
@@ -193,28 +202,57 @@ impl Kind {
             Kind::Quota => "limits on pods, CPU and memory of a namespace",
             Kind::Idle => "skipped: does not affect an upgrade",
             Kind::Unrendered => "not rendered: its objects are missing",
-            Kind::Other => "unknown kind: an operator may run pods for it",
+            Kind::Other => "not simulated: unknown kind",
         }
     }
 }
 
-/// Objects of Kubernetes itself, and definitions, whose contents change nothing in an upgrade.
-fn is_idle(group: &str, kind: &str) -> bool {
-    let built_in =
-        group.is_empty() || !group.contains('.') || group.ends_with(".k8s.io") && !group.ends_with(".x-k8s.io");
-    let bookkeeping = matches!(
-        (group, kind),
-        ("monitoring.coreos.com", "ServiceMonitor" | "PodMonitor" | "PrometheusRule" | "Probe" | "ScrapeConfig")
-            | ("cert-manager.io", _)
-            | ("networking.istio.io" | "security.istio.io" | "telemetry.istio.io", _)
-            | ("cilium.io" | "projectcalico.org", _)
-            | ("external-secrets.io" | "bitnami.com", _)
-            | ("gateway.networking.k8s.io", _)
-            | ("infrastructure.cluster.x-k8s.io" | "bootstrap.cluster.x-k8s.io", _)
-            | ("karpenter.k8s.aws" | "karpenter.azure.com", _)
-            | ("source.toolkit.fluxcd.io", _)
-    );
-    built_in || bookkeeping
+/// The kinds that cannot change the outcome of an upgrade: an API group, and its kinds or `*` for all of them.
+const IRRELEVANT: [(&str, &str); 34] = [
+    // Identity, secrets and access control.
+    ("", "Secret ServiceAccount"),
+    ("authentication.k8s.io", "*"),
+    ("authorization.k8s.io", "*"),
+    ("bitnami.com", "*"),
+    ("cert-manager.io", "*"),
+    ("certificates.k8s.io", "*"),
+    ("extensions", "NetworkPolicy PodSecurityPolicy"),
+    ("external-secrets.io", "*"),
+    ("policy", "PodSecurityPolicy"),
+    ("rbac.authorization.k8s.io", "*"),
+    ("security.istio.io", "*"),
+    // State that controllers derive from the kinds that are simulated.
+    ("", "Binding ComponentStatus Endpoints Event PodTemplate"),
+    ("apps", "ControllerRevision"),
+    ("coordination.k8s.io", "*"),
+    ("discovery.k8s.io", "*"),
+    ("events.k8s.io", "*"),
+    // Network policy and configuration, which apply to every pod alike.
+    ("cilium.io", "*"),
+    ("gateway.networking.k8s.io", "BackendTLSPolicy ReferenceGrant"),
+    ("networking.istio.io", "*"),
+    ("networking.k8s.io", "IPAddress NetworkPolicy ServiceCIDR"),
+    ("projectcalico.org", "*"),
+    // Monitoring.
+    ("monitoring.coreos.com", "PodMonitor Probe PrometheusRule ScrapeConfig ServiceMonitor"),
+    ("telemetry.istio.io", "*"),
+    // How machines and volumes are provisioned, as opposed to how many there are.
+    ("bootstrap.cluster.x-k8s.io", "*"),
+    ("infrastructure.cluster.x-k8s.io", "*"),
+    ("karpenter.azure.com", "*"),
+    ("karpenter.k8s.aws", "*"),
+    ("kops.k8s.io", "Keyset SSHCredential"),
+    ("snapshot.storage.k8s.io", "*"),
+    ("storage.k8s.io", "CSIDriver CSINode CSIStorageCapacity VolumeAttachment VolumeAttributesClass"),
+    // Definitions, sources and settings of the API server.
+    ("apiextensions.k8s.io", "*"),
+    ("flowcontrol.apiserver.k8s.io", "*"),
+    ("internal.apiserver.k8s.io", "*"),
+    ("source.toolkit.fluxcd.io", "*"),
+];
+
+fn is_irrelevant(group: &str, kind: &str) -> bool {
+    IRRELEVANT.iter().any(|(name, kinds)| *name == group && kinds.split(' ').any(|it| it == "*" || it == kind))
 }
 
 #[cfg(test)]
@@ -228,6 +266,8 @@ mod tests {
         assert_eq!(cluster("cluster.x-k8s.io"), Kind::ClusterApi);
         assert_eq!(cluster("postgresql.cnpg.io"), Kind::Other);
         assert_eq!(Kind::of("rbac.authorization.k8s.io", "ClusterRole"), Kind::Idle);
+        assert_eq!(Kind::of("node.k8s.io", "RuntimeClass"), Kind::Other);
+        assert_eq!(Kind::of("apps", "PodDisruptionBudget"), Kind::Other);
         assert_eq!(Kind::of("extensions", "Deployment"), Kind::Deployment);
     }
 }

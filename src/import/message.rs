@@ -24,6 +24,8 @@ pub mod code {
     pub const NOT_LISTED: &str = "E0321";
     /// kubectl, kustomize or helm is missing or failed.
     pub const PROGRAM: &str = "E0322";
+    /// A Terraform file describes a cluster, but is not read.
+    pub const TERRAFORM: &str = "E0330";
 }
 
 /// Something to be said of a file, or of all of them.

@@ -28,6 +28,8 @@ mod compose;
 mod damage;
 mod doubts;
 mod duplicates;
+mod fields;
+mod gaps;
 mod incomplete_dump;
 mod inner_form;
 mod input;
@@ -57,6 +59,7 @@ mod selector;
 mod sheet;
 mod sniff;
 mod summary;
+mod terraform;
 mod unrendered;
 mod values;
 mod versions;
@@ -129,7 +132,8 @@ pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
     let place = |at: At<'_>| page::place(at.spot(), &files.names);
     let composed = compose::compose(&objects, &plan, &place);
     messages.extend(composed.messages.iter().cloned());
-    Ok(summary::imported(files, &objects, composed, message::grouped_except_unrendered(messages)))
+    let gaps = gaps::collect(&messages, &composed.tables, &files.names, &options.wanted);
+    Ok(summary::imported(files, &objects, composed, message::grouped_except_unrendered(messages), gaps))
 }
 
 fn none_found(said: &[Message], others: bool) -> Message {

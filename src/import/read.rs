@@ -16,7 +16,7 @@ use super::pattern::Pattern;
 use super::sniff::{looks_like_manifest, names_a_kind};
 use super::walk::{Entry, MAX_ENTRIES, MAX_LEVELS, TooFar, walk};
 use super::yaml::MAX_DOCUMENTS;
-use super::{damage, inner_form, page, unrendered};
+use super::{damage, inner_form, page, terraform, unrendered};
 use crate::config::code as config_code;
 use crate::config::source;
 use crate::config::{no_text, utf16};
@@ -267,6 +267,12 @@ impl Files {
             Ok(None) => return self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST }),
             Err(error) => return self.messages.push(error),
         };
+        if terraform::is_terraform(&name, &text) {
+            return match terraform::warning(&name, &text) {
+                Some(warning) => self.messages.push(warning),
+                None => self.skipped.push(Skipped { name, reason: NOT_A_MANIFEST }),
+            };
+        }
         let is_expected = || {
             let is_kustomization = kustomize::FILE_NAMES.iter().any(|known| Path::new(&name).ends_with(known));
             is_named || is_kustomization || looks_like_manifest(&text)

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use super::gaps::Gap;
 use super::node::Spot;
 use crate::config::printed::printed_value;
 use crate::config::{Place, Value as TomlValue, ValueKind};
@@ -70,6 +71,8 @@ pub(super) struct Table {
     pub(super) about: Option<String>,
     pub(super) rows: Vec<Row>,
     pub(super) lost: Vec<Lost>,
+    /// Unlike `lost`, these could hide a violation. They are written at the end of the scenario.
+    pub(super) gaps: Vec<Gap>,
     /// A line that a user may want to put in, and when.
     pub(super) hint: Option<(String, String)>,
 }

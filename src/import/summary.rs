@@ -6,6 +6,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::compose::Composed;
+use super::gaps::{self, Reported};
 use super::kinds::Kind;
 use super::message::Message;
 use super::objects::Object;
@@ -48,9 +49,16 @@ pub struct Imported {
     pub(super) tables: Vec<Table>,
     names: Vec<String>,
     skipped: Vec<Skipped>,
+    gaps: Vec<Reported>,
 }
 
-pub(super) fn imported(files: &Files, objects: &[Object<'_>], composed: Composed, messages: Vec<Message>) -> Imported {
+pub(super) fn imported(
+    files: &Files,
+    objects: &[Object<'_>],
+    composed: Composed,
+    messages: Vec<Message>,
+    gaps: Vec<Reported>,
+) -> Imported {
     let mut kinds: BTreeMap<(Kind, &str), usize> = BTreeMap::new();
     for object in objects {
         *kinds.entry((object.kind, object.word)).or_default() += 1;
@@ -67,7 +75,7 @@ pub(super) fn imported(files: &Files, objects: &[Object<'_>], composed: Composed
         }
     }
     Imported {
-        scenario: page(&composed.tables, &files.names),
+        scenario: page(&composed.tables, &files.names) + &gaps::toml(&gaps),
         messages,
         counts,
         apps: composed.apps,
@@ -79,11 +87,17 @@ pub(super) fn imported(files: &Files, objects: &[Object<'_>], composed: Composed
         tables: composed.tables,
         names: files.names.clone(),
         skipped: files.skipped.clone(),
+        gaps,
     }
 }
 
 impl Imported {
-    /// One line of what was made of what.
+    /// The messages that the scenario does not repeat as a gap.
+    pub fn warnings(&self) -> impl Iterator<Item = &Message> {
+        self.messages.iter().filter(|message| gaps::topic_of(message).is_none())
+    }
+
+    /// The counts of objects, workloads, nodes, values and gaps, in one line.
     pub fn line(&self) -> String {
         let Counts { taken, guessed, lost } = self.counts;
         let many = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
@@ -91,8 +105,12 @@ impl Imported {
             0 => String::new(),
             count => format!(", {} skipped", many(count, "file")),
         };
+        let gaps = match self.gaps.len() {
+            0 => String::new(),
+            count => format!(", {}", many(count, "gap")),
+        };
         format!(
-            "{} as {} on {}: {} read, {guessed} assumed, {lost} not simulated{skipped}",
+            "{} as {} on {}: {} read, {guessed} assumed, {lost} not simulated{gaps}{skipped}",
             many(self.objects, "object"),
             many(self.apps, "workload"),
             many(self.machines as usize, "node"),
@@ -100,7 +118,7 @@ impl Imported {
         )
     }
 
-    /// A line for each kind of object, and that of [`Imported::line`].
+    /// A line for each kind of object and each gap, followed by [`Imported::line`].
     pub fn summary(&self) -> String {
         let widest = self.kinds.iter().map(|(word, ..)| word.len()).max().unwrap_or_default().min(40);
         let mut text = String::new();
@@ -112,6 +130,9 @@ impl Imported {
         for (reason, count) in reasons {
             let noun = if count == 1 { "file" } else { "files" };
             text.push_str(&format!("{count:>6}  {noun:<widest$}  skipped: {reason}\n"));
+        }
+        for gap in &self.gaps {
+            text.push_str(&format!("   gap  {}\n", gap.id));
         }
         text + &self.line()
     }
@@ -149,6 +170,7 @@ impl Imported {
             "counts": self.counts,
             "values": values,
             "lost": lost,
+            "gaps": self.gaps,
             "skipped_files": skipped.collect::<Vec<_>>(),
             "kinds": kinds.collect::<Vec<_>>(),
             "messages": messages.collect::<Vec<_>>(),

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::kustomize;
 use super::pattern::Pattern;
+use super::terraform::has_terraform_name;
 
 /// Most files and folders that are looked at below one folder. A repository of a large company has some ten thousand; a
 /// home folder or a whole disk has more.
@@ -16,7 +17,7 @@ pub const MAX_LEVELS: usize = 32;
 /// What is to be told of a folder's contents, in the order of names.
 #[derive(Debug)]
 pub(super) enum Entry {
-    /// A regular file whose ending says YAML or JSON, with its size.
+    /// A regular file whose name says YAML, JSON or Terraform, with its size.
     File(PathBuf, u64),
     /// The folder of a chart, whose files are templates.
     Chart(PathBuf),
@@ -104,7 +105,7 @@ impl Walk<'_> {
                 self.found.push(Entry::Link(path));
             } else if metadata.is_dir() {
                 self.folder(&path, levels)?;
-            } else if metadata.is_file() && has_manifest_name(&path) {
+            } else if metadata.is_file() && (has_manifest_name(&path) || has_terraform_name(&path)) {
                 self.found.push(Entry::File(path, metadata.len()));
             }
         }

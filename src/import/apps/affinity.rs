@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{App, Shape};
 use crate::config::selector::{HOSTNAME, Selector, ZONE};
+use crate::import::gaps::{Gap, Topic};
 use crate::import::inventory::Inventory;
 use crate::import::kinds::Kind;
 use crate::import::node::{At, Spot};
@@ -62,7 +63,7 @@ pub(in crate::import) fn rows<'a>(apps: &mut [App<'a>], objects: &[Object<'a>], 
     let tables: Vec<Table> = (0..apps.len()).map(|index| resolver.rules(index)).collect();
     for (app, table) in apps.iter_mut().zip(tables) {
         app.table.rows.extend(table.rows);
-        app.table.lost.extend(table.lost);
+        app.table.gaps.extend(table.gaps);
     }
     shared_host_ports(apps);
 }
@@ -77,8 +78,9 @@ impl<'a> Resolver<'_, 'a> {
         let (mut affinity, mut anti) = (terms(AFFINITY), terms(ANTI_AFFINITY));
         let mut spreads: Vec<Term<'_>> = hard_constraints(app.pod).map(|at| self.term(app, at)).collect();
         if let Some(term) = affinity.iter().find(|term| term.apps.is_empty()) {
-            let reason = "the pods that it requires are not in the input; add their workload";
-            table.lose("podAffinity", reason, term.at.spot());
+            let message = format!("the required pod affinity of {} matches no pod in the input", app.object.title());
+            let gap = Gap::of(Topic::Field("podAffinity"), &app.object, message, "add the workload that it refers to");
+            table.gaps.push(gap.at(term.at.spot()));
             affinity.clear();
         }
         anti.retain(|term| !term.apps.is_empty());

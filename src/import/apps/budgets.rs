@@ -2,13 +2,14 @@
 
 use super::operated::is_meant;
 use super::{App, Selection};
+use crate::import::gaps::{Gap, Topic};
 use crate::import::kinds::Kind;
 use crate::import::machines::count_or_share;
 use crate::import::naming::Names;
 use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::selector::Selector;
-use crate::import::sheet::{Lost, Origin, Table, quoted};
+use crate::import::sheet::{Origin, Table, quoted};
 
 const MIN_AVAILABLE: &str = "min_available";
 const MAX_UNAVAILABLE: &str = "max_unavailable";
@@ -77,27 +78,51 @@ fn selected(budget: &Object<'_>, apps: &[App<'_>]) -> Vec<(usize, Selection)> {
     apps.iter().map(selection).enumerate().filter(|(_, selection)| *selection != Selection::None).collect()
 }
 
-/// Sets the workloads' `pdb`, and returns the `[[budget]]` tables.
-pub(in crate::import) fn rows<'a>(apps: &mut [App<'a>], objects: &[Object<'a>], lost: &mut Vec<Lost>) -> Vec<Table> {
+/// The rule that stands for a PodDisruptionBudget in the scenario, or the gap if none can.
+fn simulated_rule(budget: &Object<'_>, chosen: &[(usize, Selection)], apps: &[App<'_>]) -> Result<Rule, Gap> {
+    let gap = |field, problem: &str, fix| {
+        Gap::of(Topic::Field(field), budget, format!("{} is not simulated: it {problem}", budget.title()), fix)
+    };
+    let rule = Rule::of(budget)
+        .map_err(|problem| gap("minAvailable", problem, "set exactly one of minAvailable and maxUnavailable"))?;
+    match chosen {
+        // An operator relabels its pods during a drain, and a scenario cannot give part of a workload its own budget.
+        [(index, Selection::Some(count))] if budget.owner().is_none() && !apps[*index].table.has("pdb") => {
+            Ok(rule.for_part(*count))
+        }
+        _ if chosen.iter().all(|(_, selection)| *selection == Selection::All) => Ok(rule),
+        _ => {
+            let fix = "check that the selected pods can be evicted, for example with `kubectl drain --dry-run=server`";
+            Err(gap("selector", "selects only some of a workload's pods", fix))
+        }
+    }
+}
+
+/// Sets the workloads' `pdb`, and returns the `[[budget]]` tables. A PodDisruptionBudget that is not simulated is
+/// reported in `cluster`; one that protects no pod is also passed to `warn`.
+pub(in crate::import) fn rows<'a>(
+    apps: &mut [App<'a>],
+    objects: &[Object<'a>],
+    cluster: &mut Table,
+    warn: &mut dyn FnMut(At<'_>, String),
+) -> Vec<Table> {
     let mut tables = Vec::new();
     let mut names = Names::without(&apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>());
     for budget in objects.iter().filter(|object| object.kind == Kind::Budget) {
         let (chosen, spot) = (selected(budget, apps), budget.at.spot());
-        let rule = match (Rule::of(budget), chosen.as_slice()) {
-            (Ok(_), []) if budget.at.get("spec.selector").is_none() => Err("has no selector, so it protects no pods"),
-            (Ok(_), []) => Err("selects no pods in the input; include its workload or the live pods"),
-            // An operator relabels its pods during a drain, and a scenario cannot give part of a workload its own budget.
-            (Ok(_), [(index, Selection::Some(_))]) if budget.owner().is_some() || apps[*index].table.has("pdb") => {
-                Err("selects only some of its workload's pods")
-            }
-            (Ok(rule), [(_, Selection::Some(count))]) => Ok(rule.for_part(*count)),
-            (rule, _) => rule,
-        };
-        let Rule { key, value, origin } = match rule {
+        if chosen.is_empty() {
+            let problem = match budget.at.get("spec.selector") {
+                None => "has no selector, so it protects no pods",
+                Some(_) => "selects no pods in the input; correct its selector, or include its workload",
+            };
+            cluster.lose("PodDisruptionBudget", format!("`{}` {problem}", budget.name), spot);
+            warn(budget.at, format!("{} {problem}", budget.title()));
+            continue;
+        }
+        let Rule { key, value, origin } = match simulated_rule(budget, &chosen, apps) {
             Ok(rule) => rule,
-            Err(problem) => {
-                let reason = format!("`{}` {problem}", budget.name);
-                lost.push(Lost { field: "PodDisruptionBudget".to_owned(), reason, spot });
+            Err(gap) => {
+                cluster.gaps.push(gap);
                 continue;
             }
         };

@@ -12,7 +12,7 @@ use super::services::Service;
 use super::{App, calls, live, roles};
 use crate::import::naming::Names;
 use crate::import::objects::Object;
-use crate::import::sheet::{Known, Lost, quoted};
+use crate::import::sheet::{Known, Table, quoted};
 
 /// The rate of a client group, in requests per second; an estimate. Time at risk does not depend on it.
 const RPS: u32 = 10;
@@ -60,12 +60,12 @@ pub(in crate::import) fn rows<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
     context: &Context<'_, 'a>,
-    lost: &mut Vec<Lost>,
+    cluster: &mut Table,
 ) -> bool {
     let mut entries = vec![Entries::default(); apps.len()];
     let cloud = context.cloud.as_ref();
     let resolver = Resolver { lookup: context.lookup, routers: Routers::new(apps), cloud: cloud.map(|it| it.value) };
-    for route in resolver.routes(context.objects, services, lost) {
+    for route in resolver.routes(context.objects, services, cluster) {
         follow(&route, apps, context.lookup, &mut entries);
     }
     for (caller, called) in calls::calls(apps, services, context.lookup) {

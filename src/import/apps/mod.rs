@@ -5,6 +5,7 @@ mod balancers;
 pub(super) mod budgets;
 mod calls;
 pub(super) mod clouds;
+pub(super) mod custom;
 pub(super) mod entries;
 mod hook_events;
 pub(super) mod hooks;
@@ -24,7 +25,7 @@ mod routes;
 pub(super) mod scaling;
 pub(super) mod services;
 pub(super) mod termination;
-pub(super) mod unsaid;
+mod unreached;
 pub(super) mod volumes;
 pub(super) mod webhooks;
 pub(super) mod workloads;
@@ -104,7 +105,7 @@ impl<'a> App<'a> {
     }
 
     /// Whether simulated requests reach its pods.
-    fn has_clients(&self) -> bool {
+    pub(super) fn has_clients(&self) -> bool {
         self.table.rows.iter().any(|row| row.key.starts_with("traffic.") || row.key == "router")
     }
 }

@@ -3,6 +3,7 @@
 use super::{App, Shape};
 use crate::config::selector::{NODE_NAME, Rule, Selector, Test};
 use crate::config::taint::{Taint, Toleration};
+use crate::import::gaps::{Gap, Topic};
 use crate::import::inventory::Inventory;
 use crate::import::kinds::Kind;
 use crate::import::node::At;
@@ -68,8 +69,15 @@ fn node_selector(app: &mut App<'_>, pinned: Option<At<'_>>, tolerations: &[Toler
     }
     let value = list(terms.iter().map(|term| quoted(&term.to_string())));
     if !inventory.has_real_labels && !inventory.admits(&terms, tolerations) {
-        let reason = "no node pool in the input matches the pods' node selector and tolerations; add the Node objects";
-        app.table.lose("nodeSelector, affinity, tolerations", reason, spot);
+        let problem = "no node pool in the input matches the pods' node selector and tolerations";
+        // A drain does not move a DaemonSet's pods, so their placement cannot block it.
+        if app.shape == Shape::DaemonSet {
+            app.table.lose("nodeSelector, affinity, tolerations", problem, spot);
+        } else {
+            let message = format!("{} is simulated as fitting any node: {problem}", app.object.title());
+            let gap = Gap::of(Topic::Field("nodeSelector"), &app.object, message, "add the Node objects to the input");
+            app.table.gaps.push(gap.at(spot));
+        }
     } else if let Some(key) = unknown {
         app.table.guessed("node_selector", value, format!("the input has no Nodes, so every node matches `{key}`"));
     } else if !terms.is_empty() {

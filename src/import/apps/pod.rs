@@ -46,8 +46,16 @@ fn priority(app: &mut App<'_>, objects: &[Object<'_>]) {
             spot,
         ),
     };
+    // Admission copies the class's policy to a pod that has none.
+    let named = app.pod.text_at("priorityClassName").filter(|name| !name.is_empty());
+    let class = classes().find(|class| named.map_or(class.at.is_set("globalDefault"), |name| class.name == name));
+    let policy =
+        class.and_then(|it| it.at.key("preemptionPolicy")).filter(|_| app.pod.key("preemptionPolicy").is_none());
+    if let Some(at) = policy.filter(|at| at.text() == Some("Never")) {
+        app.table.taken("preempts", false, at.spot());
+    }
     let Some(at) = app.pod.get("priorityClassName").filter(|at| at.text() != Some("")) else {
-        if let Some(class) = classes().find(|class| class.at.is_set("globalDefault")) {
+        if let Some(class) = class {
             put(app, value(class), class.at.spot());
         }
         return;
@@ -55,7 +63,7 @@ fn priority(app: &mut App<'_>, objects: &[Object<'_>]) {
     match at.text() {
         Some("system-cluster-critical") => app.table.taken("critical", true, at.spot()),
         Some("system-node-critical") => app.table.taken("priority", 2_000_001_000, at.spot()),
-        Some(name) => match classes().find(|class| class.name == name) {
+        Some(_) => match class {
             Some(class) => put(app, value(class), at.spot()),
             None => app.table.lose(
                 "priorityClassName",

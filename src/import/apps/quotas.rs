@@ -1,11 +1,12 @@
 //! ResourceQuotas that limit how many pods a namespace can have.
 
 use super::App;
+use crate::import::gaps::{Gap, Topic};
 use crate::import::kinds::Kind;
 use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::quantity::{mebibytes, millicores};
-use crate::import::sheet::{Lost, Table, quoted};
+use crate::import::sheet::{Table, quoted};
 
 /// What a hard limit counts.
 #[derive(Clone, Copy, Debug)]
@@ -67,7 +68,7 @@ impl Counted {
 pub(in crate::import) fn tables<'a>(
     objects: &[Object<'a>],
     apps: &[App<'_>],
-    lost: &mut Vec<Lost>,
+    gaps: &mut Vec<Gap>,
 ) -> Vec<(&'a str, Table)> {
     let mut tables = Vec::new();
     for quota in objects.iter().filter(|object| object.kind == Kind::Quota) {
@@ -78,8 +79,9 @@ pub(in crate::import) fn tables<'a>(
             if is_scoped {
                 let used = quota.at.get("status.used").and_then(|used| counted.amount(used.key(key)?));
                 if used.unwrap_or(0) >= hard && hard > 0 {
-                    let reason = format!("`{}` is used up, and quotas with scopes are not simulated", quota.name);
-                    lost.push(Lost { field: "ResourceQuota".to_owned(), reason, spot: at.spot() });
+                    let message = format!("{} is used up, and quotas with scopes are not simulated", quota.title());
+                    let fix = "raise the quota, so that a replacement pod fits while the evicted pod terminates";
+                    gaps.push(Gap::of(Topic::Field("scopes"), quota, message, fix).at(at.spot()));
                 }
                 continue;
             }

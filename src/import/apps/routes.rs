@@ -6,12 +6,16 @@ use super::clouds::Cloud;
 use super::lookup::Lookup;
 use super::routers::{Router, Routers};
 use super::services::Service;
+use super::unreached::{Backend, Unreached};
+use crate::import::gaps::{Gap, Topic};
 use crate::import::kinds::Kind;
 use crate::import::node::At;
 use crate::import::objects::Object;
-use crate::import::sheet::Lost;
+use crate::import::sheet::Table;
 
 const DEFAULT_INGRESS_CLASS: &str = "ingressclass.kubernetes.io/is-default-class";
+/// Parts of the names of gateway classes and controllers whose proxies run outside the cluster.
+const MANAGED_GATEWAYS: [&str; 5] = ["gke-", "vpc-lattice", "gateway.k8s.aws", "azure-alb", "alb.networking.azure.io"];
 
 /// What carries a route's requests to its backends.
 #[derive(Clone, Copy, Debug)]
@@ -42,32 +46,32 @@ pub(super) struct Resolver<'r, 'a> {
 }
 
 impl<'a> Resolver<'_, 'a> {
-    /// All paths from outside. A backend that leads to no pod is added to `lost`.
+    /// All paths from outside. Services and Gateways that lead to no pod are reported in `cluster`.
     pub(super) fn routes<'s>(
         &self,
         objects: &[Object<'a>],
         services: &'s [Service<'a>],
-        lost: &mut Vec<Lost>,
+        cluster: &mut Table,
     ) -> Vec<Route<'s, 'a>> {
         let by_name: BTreeMap<_, _> = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect();
-        let mut routes = Vec::new();
+        let (mut routes, mut unreached, mut gateways) = (Vec::new(), Unreached::new(objects), BTreeMap::new());
         for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
             let mut backends = BTreeSet::new();
             object.at.key("spec").into_iter().for_each(|spec| collect_backends(spec, object.namespace, &mut backends));
             let carriers = self.carriers(object);
-            for key @ (_, name) in backends {
-                let problem = match by_name.get(&key) {
-                    None => "is not in the input or has no selector",
-                    Some(backend) if backend.apps.is_empty() => "selects no pod in the input",
-                    Some(backend) => {
-                        routes.extend(carriers.iter().map(|it| Route { object: *object, carrier: *it, backend }));
-                        continue;
-                    }
-                };
-                let reason = format!("the backend Service `{name}` {problem}");
-                lost.push(Lost { field: format!("{} {}", object.word, object.name), reason, spot: object.at.spot() });
+            gateways.extend(self.gateways_without_proxies(object).into_iter().map(|it| ((it.namespace, it.name), it)));
+            for (namespace, name) in backends {
+                if let Some(backend) = by_name.get(&(namespace, name)).filter(|it| !it.apps.is_empty()) {
+                    routes.extend(carriers.iter().map(|it| Route { object: *object, carrier: *it, backend }));
+                } else {
+                    let service = self.lookup.get("Service", namespace, name);
+                    let backend = Backend { namespace, name, object: service, is_exposed: !carriers.is_empty() };
+                    unreached.backend(object, backend, cluster);
+                }
             }
         }
+        unreached.services(services, cluster);
+        cluster.gaps.extend(gateways.values().map(missing_proxies));
         routes
     }
 
@@ -122,16 +126,45 @@ impl<'a> Resolver<'_, 'a> {
     }
 
     fn of_gateway(&self, parent: At<'a>, namespace: &str) -> Carrier {
-        let name = parent.text_at("name").unwrap_or_default();
-        let gateway = self.lookup.get("Gateway", parent.text_at("namespace").unwrap_or(namespace), name);
-        let class = gateway.and_then(|gateway| gateway.at.text_at("spec.gatewayClassName"));
-        let controller = class.and_then(|it| self.lookup.global("GatewayClass", it)?.at.text_at("spec.controllerName"));
-        if class.is_some_and(|class| class.starts_with("gke-l7-")) {
+        let names = self.gateway(parent, namespace).map(|gateway| self.class_names(&gateway)).unwrap_or_default();
+        if names.iter().any(|class| class.starts_with("gke-l7-")) {
             return Carrier::GoogleHttp;
         }
-        let names: Vec<&str> = class.into_iter().chain(controller).collect();
+        let name = parent.text_at("name").unwrap_or_default();
         self.routers.of_gateway(name, &names).map_or(Carrier::Unknown, Carrier::Router)
     }
+
+    fn gateway(&self, parent: At<'a>, namespace: &str) -> Option<Object<'a>> {
+        self.lookup.get("Gateway", parent.text_at("namespace").unwrap_or(namespace), parent.text_at("name")?)
+    }
+
+    /// The names of a Gateway's class and of that class's controller, as far as they are known.
+    fn class_names(&self, gateway: &Object<'a>) -> Vec<&'a str> {
+        let class = gateway.at.text_at("spec.gatewayClassName");
+        let controller = class.and_then(|it| self.lookup.global("GatewayClass", it)?.at.text_at("spec.controllerName"));
+        class.into_iter().chain(controller).collect()
+    }
+
+    /// The Gateways of a route whose proxies run in the cluster but are not among the workloads.
+    fn gateways_without_proxies(&self, route: &Object<'a>) -> Vec<Object<'a>> {
+        let is_unknown = |parent: &At<'a>| {
+            parent.text_at("kind") != Some("Service")
+                && matches!(self.of_gateway(*parent, route.namespace), Carrier::Unknown)
+        };
+        let is_managed = |name: &&str| MANAGED_GATEWAYS.iter().any(|part| name.contains(part));
+        let gateways =
+            route.at.list("spec.parentRefs").filter(is_unknown).filter_map(|it| self.gateway(it, route.namespace));
+        gateways.filter(|gateway| !self.class_names(gateway).iter().any(is_managed)).collect()
+    }
+}
+
+fn missing_proxies(gateway: &Object<'_>) -> Gap {
+    let message = format!(
+        "the proxy pods of {} were not found in the input, so requests lost while they move are not simulated",
+        gateway.title()
+    );
+    let fix = "read the cluster with --context NAME, which includes the proxies that the gateway controller creates";
+    Gap::of(Topic::Gateway, gateway, message, fix)
 }
 
 /// Collects the namespace and name of each Service that a route refers to: `backend.service.name`,
@@ -140,6 +173,8 @@ fn collect_backends<'a>(at: At<'a>, namespace: &'a str, backends: &mut BTreeSet<
     for (key, value) in at.entries() {
         let reference = |at: At<'a>| Some((at.text_at("namespace").unwrap_or(namespace), at.text_at("name")?));
         match key {
+            // This port name makes a backend stand for an action of the AWS Load Balancer Controller.
+            _ if [value.text_at("port.name"), at.text_at("servicePort")].contains(&Some("use-annotation")) => {}
             "serviceName" => backends.extend(value.text().map(|name| (namespace, name))),
             "service" | "to" => backends.extend(reference(value)),
             "backendRefs" => backends.extend(value.items().filter_map(reference)),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::lookup::Lookup;
 use super::{App, Selection};
+use crate::import::gaps::{Gap, Topic};
 use crate::import::kinds::Kind;
 use crate::import::node::At;
 use crate::import::objects::Object;
@@ -72,32 +73,37 @@ pub(in crate::import) fn services<'a>(
         if selector.is_empty() || object.at.text_at("spec.type") == Some("ExternalName") {
             continue;
         }
+        let calls = api_calls.get(&(object.namespace, object.name)).map_or(&[][..], Vec::as_slice);
+        let ports = object.at.list("spec.ports").map(|port| (purpose(object, port, calls), port));
+        let for_clients = ports.clone().filter(|(purpose, _)| *purpose == Purpose::Clients);
+        let purpose = ports.map(|(purpose, _)| purpose).min().unwrap_or(Purpose::Clients);
         let mut selected = Vec::new();
         for (index, app) in apps.iter_mut().enumerate() {
             match app.selection(object.namespace, &selector) {
                 Selection::None => continue,
-                Selection::Some(count) => {
-                    let reason = format!(
-                        "Service `{}` selects only {count} of the pods, but is simulated as selecting all of them",
-                        object.name
-                    );
-                    app.table.lose("spec.selector", reason, object.at.spot());
-                }
-                Selection::All => {}
+                Selection::Some(count) if purpose == Purpose::Clients => app.table.gaps.push(partial(object, count)),
+                Selection::Some(_) | Selection::All => {}
             }
             selected.push(index);
         }
-        let calls = api_calls.get(&(object.namespace, object.name)).map_or(&[][..], Vec::as_slice);
-        let ports = object.at.list("spec.ports").map(|port| (purpose(object, port, calls), port));
-        let for_clients = ports.clone().filter(|(purpose, _)| *purpose == Purpose::Clients);
         services.push(Service {
             object: *object,
             apps: selected,
-            purpose: ports.map(|(purpose, _)| purpose).min().unwrap_or(Purpose::Clients),
+            purpose,
             client_ports: for_clients.filter_map(|(_, it)| it.text_at("targetPort").or(it.text_at("port"))).collect(),
         });
     }
     services
+}
+
+/// The gap for a Service that selects only `count` of a workload's pods, such as its leader.
+fn partial(service: &Object<'_>, count: usize) -> Gap {
+    let message = format!(
+        "{} selects only {count} of its workload's pods, but is simulated as selecting all of them",
+        service.title()
+    );
+    let fix = "check that the clients tolerate a failover when a selected pod is evicted";
+    Gap::of(Topic::Field("selector"), service, message, fix)
 }
 
 /// A Service port that the API server calls.

@@ -11,7 +11,7 @@ use crate::import::naming::Names;
 use crate::import::node::{At, Spot};
 use crate::import::objects::{Labels, Object};
 use crate::import::quantity::cpu_and_memory;
-use crate::import::sheet::{Known, Lost};
+use crate::import::sheet::Known;
 use crate::import::versions::version;
 
 /// Labels that name a node's pool, and the strategy that goes with the provider. Sources: the providers' documentation
@@ -117,10 +117,6 @@ impl<'a> Machine<'a> {
         let most = u32::try_from(self.object.at.count_at("status.allocatable.pods")?).ok().filter(|most| *most > 0)?;
         Some(most.saturating_sub(self.static_pods.len() as u32).max(1))
     }
-    fn is_ready(&self) -> bool {
-        let is_not_ready = |at: At<'_>| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True");
-        !self.object.at.list("status.conditions").any(is_not_ready)
-    }
     fn live(&self) -> LiveNode {
         let (cpu, memory) = self.room();
         LiveNode {
@@ -164,11 +160,6 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     let all = || masters.iter().chain(&workers);
     cluster.version = all().filter_map(kubelet).max_by_key(|known| known.value);
     cluster.strategy = all().find_map(strategy);
-    for node in all().filter(|node| !node.is_ready()) {
-        let reason =
-            format!("node {} is not Ready, but is simulated as healthy; repair or remove it", node.object.name);
-        cluster.lost.push(Lost { field: "status.conditions".to_owned(), reason, spot: node.spot() });
-    }
     cluster
 }
 

@@ -108,7 +108,7 @@ fn pods_keep_apart_as_their_rules_say() {
     };
     assert_eq!(of_pod(&anti("kubernetes.io/hostname", "web"), "spread"), text("\"one-per-host\""));
     assert_eq!(of_pod(&anti("topology.kubernetes.io/zone", "web"), "spread"), text("\"zones\""));
-    assert!(loses(&imported(&deployment(&anti("kubernetes.io/hostname", "cache"), "")), "podAffinity"));
+    assert!(imported(&deployment(&anti("kubernetes.io/hostname", "cache"), "")).scenario.contains("web:podAffinity"));
     let even = "topologySpreadConstraints: [{maxSkew: 2, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule}]";
     assert_eq!((of_pod(even, "spread"), of_pod(even, "max_skew")), (text("\"hosts\""), text("2")));
     let honours = even.replace("maxSkew: 2", "maxSkew: 2, nodeTaintsPolicy: Honor");

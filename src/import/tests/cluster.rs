@@ -50,7 +50,7 @@ fn apps_run_in_the_pools_that_they_select_and_tolerate() {
     let either = "affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: size, operator: In, values: [big, small]}]}]}}}";
     assert_eq!(home(either), None, "all pools that run apps");
     let found = imported(&(nodes.clone() + &deployment("nodeSelector: {size: none}", "")));
-    assert!(loses(&found, "nodeSelector"));
+    assert!(found.scenario.contains(":nodeSelector"));
     let daemon = imported(&(nodes + &workload("DaemonSet", "tolerations: [{operator: Exists}]", "")));
     assert_eq!(of(&daemon, "[app.web]", &["tolerate_all", "pool"]), ["true", ""]);
 }

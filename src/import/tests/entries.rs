@@ -183,5 +183,5 @@ fn aws_services_get_the_checks_draining_and_gates_that_they_ask_for() {
 #[test]
 fn a_route_to_a_service_without_pods_is_reported() {
     let leader = service("").replace("{app: web}", "{app: web, role: leader}");
-    assert!(loses(&imported(&(deployment("", "") + &leader + &ingress("", ""))), "Ingress i"));
+    assert!(imported(&(deployment("", "") + &leader + &ingress("", ""))).scenario.contains("Ingress i reaches no pod"));
 }

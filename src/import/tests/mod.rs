@@ -5,6 +5,7 @@ mod cluster;
 mod damage;
 mod entries;
 mod forms;
+mod gaps;
 mod pods;
 mod users;
 

@@ -1,0 +1,88 @@
+//! Custom resources that ask an operator for pods which are not in the input.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::App;
+use crate::import::gaps::{Gap, Topic};
+use crate::import::kinds::Kind;
+use crate::import::node::At;
+use crate::import::objects::Object;
+
+/// Fields in which operators take a number of pods.
+const COUNTS: [&str; 6] = ["instances", "members", "nodeCount", "replicaCount", "replicas", "replicasPerShard"];
+/// Fields in which operators take a pod template, or a list of groups of pods.
+const TEMPLATES: [&str; 4] = ["nodeSets", "podSpec", "podTemplate", "podTemplateSpec"];
+/// How many keys below `spec` are searched; an estimate. `template.spec.containers` is within reach, but the patterns
+/// of policy engines, which also mention containers, are not.
+const DEPTH: usize = 3;
+/// API groups in which replicas are machines.
+const MACHINE_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
+
+/// A gap for each unknown custom resource that declares pods and owns no imported workload.
+pub(in crate::import) fn gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
+    let owners = owners(objects, apps);
+    let gap = |object: &Object<'_>| {
+        let at = declaration(object.at.key("spec")?, DEPTH)
+            .or_else(|| super::operated::is_pods(object).then_some(object.at))?;
+        let message = format!(
+            "an operator runs pods for {}, but its pods, Services and PodDisruptionBudgets are not in the input",
+            object.title()
+        );
+        let fix = "read the cluster with --context NAME, which includes the objects that the operator creates";
+        Some(Gap::of(Topic::Operator, object, message, fix).at(at.spot()))
+    };
+    let is_unknown =
+        |it: &&Object<'_>| it.kind == Kind::Other && !MACHINE_GROUPS.iter().any(|group| it.api.contains(group));
+    objects.iter().filter(is_unknown).filter(|object| !owners.contains(&Key::of(object))).filter_map(gap).collect()
+}
+
+/// The field below `at` that asks for at least one pod.
+fn declaration(at: At<'_>, depth: usize) -> Option<At<'_>> {
+    let depth = depth.checked_sub(1)?;
+    let mut fields = at.entries().chain(at.items().flat_map(At::entries));
+    let is_stopped = at.entries().any(|(key, value)| COUNTS.contains(&key) && value.whole() == Some(0));
+    fields
+        .find_map(|(key, value)| {
+            // Rook has a `count` for each component, next to the settings of its pods.
+            let is_count = COUNTS.contains(&key) || key == "count" && depth == DEPTH - 2;
+            let declares = is_count && value.whole() > Some(0)
+                || TEMPLATES.contains(&key)
+                || key == "containers" && value.items().any(|container| container.key("image").is_some());
+            if declares { Some(value) } else { declaration(value, depth) }
+        })
+        .filter(|_| !is_stopped)
+}
+
+/// Identifies the target of an owner reference. A cluster-scoped object has no namespace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Key<'a> {
+    kind: &'a str,
+    namespace: Option<&'a str>,
+    name: &'a str,
+}
+
+impl<'a> Key<'a> {
+    fn of(object: &Object<'a>) -> Key<'a> {
+        Key { kind: object.word, namespace: object.at.text_at("metadata.namespace"), name: object.name }
+    }
+}
+
+/// The objects that own an imported workload or its pods, directly or through other custom resources.
+fn owners<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> BTreeSet<Key<'a>> {
+    let custom: BTreeMap<Key<'_>, At<'_>> =
+        objects.iter().filter(|it| it.kind == Kind::Other).map(|it| (Key::of(it), it.at)).collect();
+    let imported = apps.iter().filter(|app| app.object.kind != Kind::Other);
+    let mut pending: Vec<At<'_>> =
+        imported.flat_map(|app| app.pods.first().into_iter().chain([&app.object])).map(|it| it.at).collect();
+    let mut owners = BTreeSet::new();
+    while let Some(at) = pending.pop() {
+        for reference in at.list("metadata.ownerReferences") {
+            let [kind, name] = ["kind", "name"].map(|key| reference.text_at(key).unwrap_or_default());
+            for namespace in [at.text_at("metadata.namespace"), None] {
+                let key = Key { kind, namespace, name };
+                pending.extend(custom.get(&key).filter(|_| owners.insert(key)));
+            }
+        }
+    }
+    owners
+}

@@ -1,0 +1,134 @@
+//! Annotations of cloud load balancers, node autoscalers and service meshes.
+//!
+//! Under a known prefix, an annotation without a rule is unclassified. Annotations with any other prefix are ignored.
+
+use super::rule::{Rule, Schema, gap, irrelevant, listed, prefixed, simulated, unclassified};
+
+const OTHERS: Rule = irrelevant("*", "no component that takes part in an upgrade is known to read it");
+
+const SET_LOAD_BALANCER: &str = "set `load_balancer` in the imported scenario";
+
+pub(super) const POD: Schema = &[
+    simulated("karpenter.sh/do-not-disrupt karpenter.sh/do-not-evict cluster-autoscaler.kubernetes.io/safe-to-evict"),
+    irrelevant("cluster-autoscaler.kubernetes.io/*", "it affects only scaling, not the drains of an upgrade"),
+    simulated(
+        "sidecar.istio.io/inject sidecar.istio.io/nativeSidecar *linkerd.io/proxy-enable-native-sidecar \
+         config.alpha.linkerd.io/proxy-wait-before-exit-seconds",
+    ),
+    listed("proxy.istio.io/*", "the proxy is simulated with Istio's default drain duration; set it with `sidecar`"),
+    listed(
+        "sidecar.istio.io/proxyCPU* sidecar.istio.io/proxyMemory* config.linkerd.io/proxy-cpu-* \
+         config.linkerd.io/proxy-memory-*",
+        "the requests of an injected proxy are read only from live pods",
+    ),
+    listed("config.linkerd.io/shutdown-grace-period", "the proxy is simulated with its default shutdown behavior"),
+    irrelevant(
+        "sidecar.istio.io/agentLogLevel sidecar.istio.io/componentLogLevel sidecar.istio.io/enableCoreDump \
+         sidecar.istio.io/extraStatTags sidecar.istio.io/interceptionMode sidecar.istio.io/logLevel \
+         sidecar.istio.io/proxyImage* sidecar.istio.io/rewriteAppHTTPProbers sidecar.istio.io/stat* \
+         sidecar.istio.io/userVolume* config.linkerd.io/*",
+        "routing, images and telemetry of the proxy",
+    ),
+    gap(
+        "consul.hashicorp.com/connect-inject dapr.io/enabled kuma.io/sidecar-injection",
+        "requests pass through an injected sidecar that may stop before the application",
+        "describe the sidecar with `sidecar` in the imported scenario",
+    )
+    .when(|field| field.is_enabled()),
+    unclassified("karpenter.sh/* sidecar.istio.io/* config.alpha.linkerd.io/* config.beta.linkerd.io/*"),
+    OTHERS,
+];
+
+pub(super) const NODE: Schema = &[
+    simulated("karpenter.sh/do-not-disrupt"),
+    irrelevant(
+        "karpenter.sh/do-not-consolidate cluster-autoscaler.kubernetes.io/*",
+        "it affects only scaling, not the drains of an upgrade",
+    ),
+    irrelevant(
+        "karpenter.sh/managed-by karpenter.sh/nodeclaim-* karpenter.sh/nodepool-hash* karpenter.sh/provisioner-hash \
+         karpenter.sh/stored-version-migrated",
+        "bookkeeping of Karpenter",
+    ),
+    unclassified("karpenter.sh/*"),
+    OTHERS,
+];
+
+pub(super) const NAMESPACE: Schema = &[
+    gap(
+        "openshift.io/node-selector scheduler.alpha.kubernetes.io/node-selector",
+        "admission adds this node selector to every pod in the namespace",
+        "add the selector to `node_selector` of the namespace's workloads in the imported scenario",
+    ),
+    OTHERS,
+];
+
+pub(super) const SERVICE: Schema = &[
+    prefixed("service.beta.kubernetes.io/aws-load-balancer-*", AWS),
+    prefixed("service.beta.kubernetes.io/azure-*", AZURE),
+    prefixed("alb.ingress.kubernetes.io/*", ALB),
+    simulated("*cloud.google.com/backend-config *.io/load-balancer-type *.com/load-balancer-type *.com/l4-rbs"),
+    listed(
+        "service.kubernetes.io/topology-mode service.kubernetes.io/topology-aware-hints",
+        "the real Service prefers endpoints in the client's zone",
+    )
+    .when(|field| field.is(&["Auto", "auto"])),
+    listed(
+        "networking.gke.io/weighted-load-balancing",
+        "the simulated load balancer gives each healthy node the same weight",
+    ),
+    OTHERS,
+];
+
+pub(super) const INGRESS: Schema = &[
+    prefixed("alb.ingress.kubernetes.io/*", ALB),
+    listed(
+        "nginx.ingress.kubernetes.io/proxy-next-upstream* nginx.ingress.kubernetes.io/service-upstream",
+        "the ingress controller is simulated with its default retries and endpoints; change them with `router`",
+    ),
+    OTHERS,
+];
+
+/// Sources: cloud-provider-aws and aws-load-balancer-controller, which the import of load balancers cites.
+const AWS: Schema = &[
+    simulated(
+        "connection-draining-* healthcheck-healthy-threshold healthcheck-interval healthcheck-timeout \
+         healthcheck-unhealthy-threshold nlb-target-type target-group-attributes type",
+    ),
+    listed("healthcheck-*", "the simulated health check passes whenever its target can serve"),
+    listed("attributes cross-zone-load-balancing-enabled", "the simulated load balancer reaches every zone"),
+    gap("target-node-labels", "only some nodes are targets, and a drain can remove all of them", SET_LOAD_BALANCER),
+    irrelevant(
+        "access-log-* additional-resource-tags alpn-policy backend-protocol connection-idle-timeout eip-allocations \
+         enable-* inbound-sg-rules-* internal ip-address-type ipv6-addresses listener-attributes* name \
+         private-ipv4-addresses proxy-protocol* scheme ssl-* subnets *security-groups *security-group-rules",
+        "addresses, protocols, access control and logging",
+    ),
+];
+
+const AZURE: Schema = &[
+    simulated("load-balancer-health-probe-interval load-balancer-health-probe-num-of-probe"),
+    listed("load-balancer-health-probe-*", "the simulated health check passes whenever its target can serve"),
+    irrelevant(
+        "additional-public-ips allowed-* deny-all-* disable-* dns-label-name load-balancer-disable-tcp-reset \
+         load-balancer-enable-high-availability-ports load-balancer-internal* load-balancer-ip* load-balancer-mode \
+         load-balancer-resource-group load-balancer-tcp-idle-timeout pip-* pls-* shared-securityrule",
+        "addresses, protocols and access control",
+    ),
+];
+
+const ALB: Schema = &[
+    simulated(
+        "healthcheck-interval-seconds healthcheck-timeout-seconds healthy-threshold-count target-group-attributes \
+         target-type unhealthy-threshold-count",
+    ),
+    listed("healthcheck-* success-codes", "the simulated health check passes whenever its target can serve"),
+    listed("actions.*", "Services that only an action forwards to get no requests through this load balancer"),
+    gap("target-node-labels", "only some nodes are targets, and a drain can remove all of them", SET_LOAD_BALANCER),
+    irrelevant(
+        "auth-* backend-protocol* certificate-arn conditions.* group.* inbound-cidrs ip-address-type listen* \
+         load-balancer-* mutual-authentication scheme security-group* shield-* ssl-* subnets tags waf* \
+         *security-group-rules",
+        "addresses, protocols, access control and logging",
+    ),
+];

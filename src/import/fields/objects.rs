@@ -1,0 +1,375 @@
+//! The fields of each Kubernetes kind that the import reads, other than Pod.
+
+use super::common::{BOOKKEEPING, DELETION, DERIVED_STATUS, IDENTITY, LABEL_SELECTOR, METADATA, TYPE};
+use super::rule::{Field, Rule, Schema, gap, irrelevant, listed, nested, simulated};
+use super::{annotations, pod};
+use crate::import::kinds::Kind;
+
+/// The rules for a kind. `None` for the kinds of other projects, whose readers report what they do not simulate.
+pub(super) fn schema(kind: Kind, name: &str) -> Option<Schema> {
+    Some(match kind {
+        Kind::Deployment if name != "Deployment" => CUSTOM_DEPLOYMENT,
+        Kind::Deployment | Kind::ReplicaSet => DEPLOYMENT,
+        Kind::StatefulSet => STATEFUL_SET,
+        Kind::DaemonSet => DAEMON_SET,
+        Kind::Job => JOB,
+        Kind::Pod => pod::POD,
+        Kind::Budget => BUDGET,
+        Kind::Service => SERVICE,
+        Kind::Ingress if name == "Ingress" => INGRESS,
+        Kind::Autoscaler => AUTOSCALER,
+        Kind::Webhooks => WEBHOOKS,
+        Kind::ApiService => API_SERVICE,
+        Kind::PriorityClass => PRIORITY_CLASS,
+        Kind::Node => NODE,
+        Kind::Claim => CLAIM,
+        Kind::Volume => VOLUME,
+        Kind::StorageClass => STORAGE_CLASS,
+        Kind::Namespace => NAMESPACE,
+        Kind::LimitRange => LIMIT_RANGE,
+        Kind::Quota => QUOTA,
+        Kind::ConfigMap => CONFIG_MAP,
+        Kind::Ingress
+        | Kind::CronJob
+        | Kind::Route
+        | Kind::Routing
+        | Kind::ScaledObject
+        | Kind::KopsCluster
+        | Kind::KopsGroup
+        | Kind::ClusterApi
+        | Kind::ControlPlane
+        | Kind::Machines
+        | Kind::MachineTemplate
+        | Kind::MachineHealthCheck
+        | Kind::Eksctl
+        | Kind::NodePool
+        | Kind::Kubeadm
+        | Kind::Local
+        | Kind::Idle
+        | Kind::Unrendered
+        | Kind::Other => return None,
+    })
+}
+
+const TEMPLATE: Rule = nested("template", pod::TEMPLATE);
+const HISTORY: Rule = irrelevant("revisionHistoryLimit rollbackTo templateGeneration", "it concerns old revisions");
+const PAUSED: Rule =
+    listed("paused", "rollouts of this workload are simulated as if it were not paused").when(|it| it.is_enabled());
+const STRATEGY: Schema = &[simulated("type"), nested("rollingUpdate", &[simulated("maxSurge maxUnavailable")])];
+
+/// Also ReplicaSet and ReplicationController, which have a subset of these fields.
+const DEPLOYMENT: Schema = &[
+    TYPE,
+    METADATA,
+    simulated("status"),
+    nested(
+        "spec",
+        &[
+            simulated("minReadySeconds progressDeadlineSeconds replicas selector"),
+            nested("strategy", STRATEGY),
+            TEMPLATE,
+            HISTORY,
+            PAUSED,
+        ],
+    ),
+];
+
+/// An Argo Rollout or an OpenShift DeploymentConfig.
+const CUSTOM_DEPLOYMENT: Schema = &[
+    TYPE,
+    METADATA,
+    simulated("status"),
+    nested(
+        "spec",
+        &[
+            simulated("minReadySeconds progressDeadlineSeconds replicas selector"),
+            TEMPLATE,
+            HISTORY,
+            PAUSED,
+            listed("strategy triggers", "rollouts of this workload are simulated like those of a Deployment"),
+            gap(
+                "workloadRef",
+                "the Rollout runs the pod template of another object",
+                "put the pod template in the Rollout, or set the referenced workload's `replicas` with --set",
+            ),
+        ],
+    ),
+];
+
+const STATEFUL_SET: Schema = &[
+    TYPE,
+    METADATA,
+    simulated("status"),
+    nested(
+        "spec",
+        &[
+            simulated("minReadySeconds ordinals podManagementPolicy replicas selector"),
+            nested("updateStrategy", &[simulated("type"), nested("rollingUpdate", STATEFUL_UPDATE)]),
+            nested("volumeClaimTemplates", CLAIM),
+            TEMPLATE,
+            HISTORY,
+            irrelevant("persistentVolumeClaimRetentionPolicy", "an eviction never deletes a claim"),
+            irrelevant("serviceName", "it only gives the pods DNS names"),
+        ],
+    ),
+];
+
+const STATEFUL_UPDATE: Schema = &[
+    simulated("partition"),
+    listed("maxUnavailable", "a simulated StatefulSet rollout replaces one pod at a time").when(|it| !it.is(&["1"])),
+];
+
+const DAEMON_SET: Schema = &[
+    TYPE,
+    METADATA,
+    DERIVED_STATUS,
+    nested("spec", &[simulated("minReadySeconds selector"), nested("updateStrategy", STRATEGY), TEMPLATE, HISTORY]),
+];
+
+const JOB: Schema = &[
+    TYPE,
+    METADATA,
+    simulated("status"),
+    nested(
+        "spec",
+        &[
+            simulated("parallelism selector"),
+            TEMPLATE,
+            irrelevant(
+                "activeDeadlineSeconds backoffLimit backoffLimitPerIndex completionMode completions managedBy \
+                 manualSelector maxFailedIndexes podFailurePolicy podReplacementPolicy successPolicy suspend \
+                 ttlSecondsAfterFinished",
+                "no objective depends on whether or when a Job completes",
+            ),
+        ],
+    ),
+];
+
+const BUDGET: Schema = &[
+    TYPE,
+    METADATA,
+    DERIVED_STATUS,
+    nested(
+        "spec",
+        &[
+            simulated("maxUnavailable minAvailable"),
+            nested("selector", LABEL_SELECTOR),
+            gap(
+                "unhealthyPodEvictionPolicy",
+                "the eviction API may refuse to evict unready pods under a policy that it does not know",
+                "use `IfHealthyBudget` or `AlwaysAllow`",
+            )
+            .when(|field| !field.is(&["IfHealthyBudget", "AlwaysAllow"])),
+        ],
+    ),
+];
+
+const SERVICE: Schema = &[
+    TYPE,
+    nested("metadata", &[IDENTITY, BOOKKEEPING, DELETION, nested("annotations", annotations::SERVICE)]),
+    DERIVED_STATUS,
+    nested("spec", SERVICE_SPEC),
+];
+
+const SERVICE_SPEC: Schema = &[
+    simulated("externalName externalTrafficPolicy loadBalancerClass selector type"),
+    nested(
+        "ports",
+        &[simulated("name port targetPort"), irrelevant("appProtocol nodePort protocol", "all ports share endpoints")],
+    ),
+    listed("clusterIP", "clients of a headless Service resolve pods through DNS and may keep using a terminated pod")
+        .when(is_headless),
+    listed("sessionAffinity", "to approximate clients that stay on one pod, set `connections = \"kept-alive\"`")
+        .when(|field| !field.is(&["None"])),
+    listed("topologyKeys trafficDistribution", "the real Service prefers endpoints that are close to the client"),
+    gap(
+        "externalIPs",
+        "traffic to an external IP stops while the node that holds the address is down",
+        "check that the address fails over to another node",
+    ),
+    gap(
+        "internalTrafficPolicy",
+        "in-cluster requests fail whenever the client's node has no Ready pod of the Service",
+        "use the `Cluster` policy, or run the pods as a DaemonSet",
+    )
+    .when(|field| field.is_movable() && !field.is(&["Cluster"])),
+    // A headless Service publishes unready pods so that the members of a StatefulSet can find each other.
+    gap(
+        "publishNotReadyAddresses",
+        "the Service sends requests to pods that are still starting or already stopping",
+        "publish unready pods only through a separate headless Service",
+    )
+    .when(|field| field.is_enabled() && !is_headless(field)),
+    irrelevant(
+        "allocateLoadBalancerNodePorts clusterIPs healthCheckNodePort ipFamilies ipFamily ipFamilyPolicy \
+         loadBalancerIP loadBalancerSourceRanges sessionAffinityConfig",
+        "addresses and access control",
+    ),
+];
+
+fn is_headless(field: &Field<'_>) -> bool {
+    field.object.at.text_at("spec.clusterIP") == Some("None")
+}
+
+const INGRESS: Schema = &[
+    TYPE,
+    nested("metadata", &[IDENTITY, BOOKKEEPING, DELETION, nested("annotations", annotations::INGRESS)]),
+    DERIVED_STATUS,
+    nested("spec", &[simulated("backend defaultBackend ingressClassName rules"), irrelevant("tls", "certificates")]),
+];
+
+const AUTOSCALER: Schema = &[
+    TYPE,
+    METADATA,
+    DERIVED_STATUS,
+    nested(
+        "spec",
+        &[
+            simulated("maxReplicas metrics minReplicas scaleTargetRef targetCPUUtilizationPercentage"),
+            listed("behavior", "the autoscaler is simulated with the default scaling policies"),
+        ],
+    ),
+];
+
+const WEBHOOKS: Schema = &[
+    TYPE,
+    METADATA,
+    nested(
+        "webhooks",
+        &[
+            simulated("clientConfig failurePolicy name namespaceSelector objectSelector timeoutSeconds"),
+            // The import of webhooks lists `matchConditions`, but only for a webhook that is simulated.
+            simulated("matchConditions"),
+            nested("rules", WEBHOOK_RULE),
+            irrelevant(
+                "admissionReviewVersions matchPolicy reinvocationPolicy sideEffects",
+                "they do not change whether a write needs the webhook",
+            ),
+        ],
+    ),
+];
+
+const WEBHOOK_RULE: Schema = &[
+    simulated("apiGroups operations scope"),
+    // A general policy engine also lists evictions, among many other resources.
+    gap(
+        "resources",
+        "this webhook exists to refuse or delay evictions, but the simulated one allows them all",
+        "check that the webhook lets a drain finish",
+    )
+    .when(|field| field.at.items().all(|resource| resource.text() == Some("pods/eviction"))),
+    irrelevant("apiVersions", "the resources that an upgrade writes have one version"),
+];
+
+const API_SERVICE: Schema = &[
+    TYPE,
+    METADATA,
+    DERIVED_STATUS,
+    nested(
+        "spec",
+        &[
+            simulated("group service"),
+            irrelevant(
+                "caBundle groupPriorityMinimum insecureSkipTLSVerify version versionPriority",
+                "discovery and certificates",
+            ),
+        ],
+    ),
+];
+
+const PRIORITY_CLASS: Schema =
+    &[TYPE, METADATA, simulated("globalDefault preemptionPolicy value"), irrelevant("description", "documentation")];
+
+const NODE: Schema = &[
+    TYPE,
+    nested("metadata", &[IDENTITY, BOOKKEEPING, DELETION, nested("annotations", annotations::NODE)]),
+    nested(
+        "spec",
+        &[
+            simulated("providerID unschedulable"),
+            nested("taints", &[simulated("effect key value"), irrelevant("timeAdded", "it is in the past")]),
+            irrelevant("configSource externalID", "the kubelet no longer reads them"),
+            irrelevant("podCIDR podCIDRs", "addresses"),
+        ],
+    ),
+    // The status reports and never configures, so a field that a later version adds cannot change an upgrade.
+    nested(
+        "status",
+        &[
+            simulated("allocatable capacity nodeInfo"),
+            gap("conditions", "the node is not Ready, but is simulated as healthy", "repair or remove the node")
+                .when(is_not_ready),
+            irrelevant("*", "addresses, cached images and other reports of the kubelet"),
+        ],
+    ),
+];
+
+fn is_not_ready(conditions: &Field<'_>) -> bool {
+    conditions.at.items().any(|it| it.text_at("type") == Some("Ready") && it.text_at("status") != Some("True"))
+}
+
+const CLAIM: Schema = &[
+    TYPE,
+    METADATA,
+    DERIVED_STATUS,
+    nested(
+        "spec",
+        &[
+            simulated("accessModes storageClassName volumeName"),
+            irrelevant(
+                "dataSource dataSourceRef resources selector volumeAttributesClassName volumeMode",
+                "they apply when the volume is provisioned",
+            ),
+        ],
+    ),
+];
+
+const VOLUME: Schema = &[
+    TYPE,
+    METADATA,
+    DERIVED_STATUS,
+    nested(
+        "spec",
+        &[
+            simulated("awsElasticBlockStore azureDisk csi fc gcePersistentDisk iscsi local nodeAffinity rbd"),
+            listed(
+                "cinder flexVolume flocker photonPersistentDisk portworxVolume scaleIO storageos vsphereVolume",
+                "the time to detach and attach this kind of volume is not simulated",
+            ),
+            irrelevant("azureFile cephfs glusterfs hostPath nfs quobyte", "it does not restrict scheduling"),
+            irrelevant("accessModes claimRef storageClassName", "the claim has the same information"),
+            irrelevant(
+                "capacity mountOptions persistentVolumeReclaimPolicy volumeAttributesClassName volumeMode",
+                "size, format and deletion",
+            ),
+        ],
+    ),
+];
+
+const STORAGE_CLASS: Schema = &[
+    TYPE,
+    METADATA,
+    simulated("provisioner"),
+    irrelevant(
+        "allowVolumeExpansion allowedTopologies mountOptions parameters reclaimPolicy volumeBindingMode",
+        "they apply when a volume is provisioned",
+    ),
+];
+
+const NAMESPACE: Schema = &[
+    TYPE,
+    nested("metadata", &[IDENTITY, BOOKKEEPING, DELETION, nested("annotations", annotations::NAMESPACE)]),
+    irrelevant("spec status", "they concern the deletion of the namespace"),
+];
+
+const LIMIT_RANGE: Schema = &[TYPE, METADATA, nested("spec", &[nested("limits", LIMIT)])];
+
+const LIMIT: Schema = &[
+    simulated("default defaultRequest max min type"),
+    irrelevant("maxLimitRequestRatio", "it applies to a replacement pod as it did to the original"),
+];
+
+const QUOTA: Schema = &[TYPE, METADATA, simulated("status"), nested("spec", &[simulated("hard scopeSelector scopes")])];
+
+const CONFIG_MAP: Schema =
+    &[TYPE, METADATA, simulated("data"), irrelevant("binaryData immutable", "they contain no Service address")];

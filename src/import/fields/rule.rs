@@ -1,0 +1,125 @@
+//! The vocabulary of the classification tables.
+
+use crate::import::node::At;
+use crate::import::objects::Object;
+
+/// The rules for the fields of one API type, or for the keys of a map such as `annotations`.
+pub(super) type Schema = &'static [Rule];
+
+/// How the import treats a field.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Class {
+    /// The import reads the field and everything below it.
+    Simulated,
+    /// Neither the field nor anything below it can change the outcome of an upgrade.
+    Irrelevant,
+    /// The fields below it have their own rules. For a list, these apply to each item.
+    Nested(Schema),
+    /// The rest of the key, after the rule's prefix, is looked up in these rules.
+    Prefixed(Schema),
+    /// Unsupported, but conservative or covered by an assumption, so it is only listed.
+    Listed { effect: &'static str },
+    /// Unsupported, and could hide a violation.
+    Gap { effect: &'static str, fix: &'static str },
+    /// Treated like a field without a rule. Reserves an annotation prefix in a map that allows any other key.
+    Unclassified,
+}
+
+/// A field that is present in the input.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Field<'a> {
+    pub(super) at: At<'a>,
+    pub(super) object: Object<'a>,
+    /// Whether the pods that the object runs or selects belong to DaemonSets, which a drain does not move.
+    pub(super) is_per_node: bool,
+}
+
+impl Field<'_> {
+    pub(super) fn is(&self, values: &[&str]) -> bool {
+        self.at.text().is_some_and(|text| values.contains(&text))
+    }
+
+    /// Whether the value is anything but `false` or `disabled`.
+    pub(super) fn is_enabled(&self) -> bool {
+        self.at.flag() != Some(false) && !self.is(&["disabled"])
+    }
+
+    pub(super) fn is_movable(&self) -> bool {
+        !self.is_per_node
+    }
+}
+
+/// Classifies some fields.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Rule {
+    /// Field names, separated by spaces. A name may start or end with `*`, which matches any text.
+    names: &'static str,
+    pub(super) class: Class,
+    /// False if the value is the default, or is harmless for this object.
+    pub(super) applies: fn(&Field<'_>) -> bool,
+}
+
+impl Rule {
+    const fn new(names: &'static str, class: Class) -> Rule {
+        Rule { names, class, applies: |_| true }
+    }
+
+    /// Reports the field only if `applies` returns true.
+    pub(super) const fn when(self, applies: fn(&Field<'_>) -> bool) -> Rule {
+        Rule { applies, ..self }
+    }
+
+    fn names(&self) -> impl Iterator<Item = &'static str> + use<> {
+        self.names.split_ascii_whitespace()
+    }
+
+    fn matches_pattern(&self, key: &str) -> bool {
+        self.names().any(|name| {
+            name.strip_suffix('*').is_some_and(|prefix| key.starts_with(prefix))
+                || name.strip_prefix('*').is_some_and(|suffix| key.ends_with(suffix))
+        })
+    }
+}
+
+/// Every rule that names `key`, or else the first whose pattern matches it. Empty if the key is unclassified.
+pub(super) fn rules_for(schema: Schema, key: &str) -> Vec<&'static Rule> {
+    let mut rules: Vec<&Rule> = schema.iter().filter(|rule| rule.names().any(|name| name == key)).collect();
+    if rules.is_empty() {
+        rules.extend(schema.iter().find(|rule| rule.matches_pattern(key)));
+    }
+    match rules[..] {
+        [Rule { names, class: Class::Prefixed(rest), .. }] => rules_for(rest, &key[names.len() - 1..]),
+        _ => rules,
+    }
+}
+
+pub(super) const fn simulated(names: &'static str) -> Rule {
+    Rule::new(names, Class::Simulated)
+}
+
+/// The reason is for the reader of the table.
+pub(super) const fn irrelevant(names: &'static str, reason: &'static str) -> Rule {
+    assert!(!reason.is_empty(), "an irrelevant field needs a reason");
+    Rule::new(names, Class::Irrelevant)
+}
+
+pub(super) const fn nested(names: &'static str, schema: Schema) -> Rule {
+    Rule::new(names, Class::Nested(schema))
+}
+
+/// `pattern` is one prefix, followed by `*`.
+pub(super) const fn prefixed(pattern: &'static str, schema: Schema) -> Rule {
+    Rule::new(pattern, Class::Prefixed(schema))
+}
+
+pub(super) const fn listed(names: &'static str, effect: &'static str) -> Rule {
+    Rule::new(names, Class::Listed { effect })
+}
+
+pub(super) const fn gap(names: &'static str, effect: &'static str, fix: &'static str) -> Rule {
+    Rule::new(names, Class::Gap { effect, fix })
+}
+
+pub(super) const fn unclassified(names: &'static str) -> Rule {
+    Rule::new(names, Class::Unclassified)
+}

@@ -1,0 +1,127 @@
+//! Gaps: input that is not simulated and could hide a violation. Each becomes a `[[gap]]` table of the scenario.
+//!
+//! An id has no line number and no generated name, so that `--accept ID` survives edits and node replacements.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use serde::Serialize;
+
+use super::kinds::Kind;
+use super::message::{Message, code};
+use super::node::Spot;
+use super::objects::{Object, Wanted};
+use super::page::place;
+use super::sheet::{Table, quoted};
+
+/// What a gap in an object is about. It determines the start of the id.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Topic<'a> {
+    /// A field with this name.
+    Field(&'a str),
+    /// A custom resource whose pods are not in the input.
+    Operator,
+    /// A Gateway whose proxies are not in the input.
+    Gateway,
+    /// The Service with this namespace and name, which leads to no pod.
+    NoPods { namespace: &'a str, service: &'a str },
+}
+
+const NO_PODS: &str = "no-pods";
+
+/// A gap. `L` is its location: a [`Spot`] while the scenario is composed, then `FILE:LINE` if there is one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(super) struct Gap<L = Spot> {
+    pub(super) id: String,
+    pub(super) message: String,
+    pub(super) fix: String,
+    pub(super) location: L,
+}
+
+/// A gap as it is written.
+pub(super) type Reported = Gap<Option<String>>;
+
+impl Gap {
+    /// A gap in `object`.
+    pub(super) fn of(topic: Topic<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
+        let name = if object.kind == Kind::Node {
+            "nodes".to_owned()
+        } else if matches!(object.kind, Kind::Namespace | Kind::Webhooks) {
+            object.name.to_owned()
+        } else {
+            format!("{}/{}", object.namespace, object.name)
+        };
+        let id = match topic {
+            Topic::Field(field) => format!("field:{name}:{field}"),
+            Topic::Operator => format!("operator:{name}:{}", object.word),
+            Topic::Gateway => format!("gateway:{name}"),
+            Topic::NoPods { namespace, service } => format!("{NO_PODS}:{namespace}/{service}"),
+        };
+        Gap { id: shell_safe(&id), message, fix: fix.to_owned(), location: object.at.spot() }
+    }
+
+    /// Moves the gap from the start of its object to one of the object's fields.
+    pub(super) fn at(self, location: Spot) -> Gap {
+        Gap { location, ..self }
+    }
+}
+
+/// The start of the id of the gap that a warning stands for, if it stands for one.
+pub(super) fn topic_of(message: &Message) -> Option<&'static str> {
+    match message.code {
+        code::NOT_RENDERED => Some("unrendered"),
+        code::TERRAFORM => Some("terraform"),
+        code::DENIED => Some("denied"),
+        _ => None,
+    }
+}
+
+fn of_message(message: &Message) -> Option<Reported> {
+    let is_line = |(_, line): &(&str, &str)| line.parse::<u32>().is_ok();
+    let subject = message.place.rsplit_once(':').filter(is_line).map_or(&*message.place, |(file, _)| file);
+    Some(Gap {
+        id: shell_safe(&format!("{}:{}", topic_of(message)?, subject.trim_start_matches("./").trim_end_matches('/'))),
+        message: message.text.clone(),
+        fix: message.help.clone().unwrap_or_default(),
+        // The place of a denied kind is the kind.
+        location: (message.code != code::DENIED).then(|| message.place.clone()),
+    })
+}
+
+/// All gaps, ordered by id. Gaps that share an id are merged into the first.
+pub(super) fn collect(messages: &[Message], tables: &[Table], names: &[String], wanted: &Wanted) -> Vec<Reported> {
+    // `--selector` leaves out workloads on purpose, but keeps their Services.
+    let is_wanted = |gap: &&Gap| wanted.selector.is_none() || !gap.id.starts_with(NO_PODS);
+    let in_objects = tables.iter().flat_map(|table| &table.gaps).filter(is_wanted).cloned();
+    let located = |Gap { id, message, fix, location }| Gap { id, message, fix, location: Some(place(location, names)) };
+    let mut by_id: BTreeMap<String, (Reported, usize)> = BTreeMap::new();
+    for gap in messages.iter().filter_map(of_message).chain(in_objects.map(located)) {
+        by_id.entry(gap.id.clone()).and_modify(|(_, more)| *more += 1).or_insert((gap, 0));
+    }
+    let merged = |(gap, more): (Reported, usize)| match more {
+        0 => gap,
+        _ => Gap { message: format!("{} (and {more} more like it)", gap.message), ..gap },
+    };
+    by_id.into_values().map(merged).collect()
+}
+
+/// The `[[gap]]` tables.
+pub(super) fn toml(gaps: &[Reported]) -> String {
+    let mut text = String::new();
+    for Gap { id, message, fix, location } in gaps {
+        text.push_str("\n[[gap]]\n");
+        for (key, value) in
+            [("id", Some(id)), ("message", Some(message)), ("fix", Some(fix)), ("location", location.as_ref())]
+        {
+            if let Some(value) = value {
+                let _ = writeln!(text, "{key} = {}", quoted(value));
+            }
+        }
+    }
+    text
+}
+
+/// Replaces each character that a shell, or a comma-separated list, would interpret.
+fn shell_safe(id: &str) -> String {
+    id.replace(|c: char| !c.is_ascii_alphanumeric() && !"-_./:".contains(c), "_")
+}

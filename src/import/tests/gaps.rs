@@ -1,0 +1,224 @@
+//! What becomes a gap, what is only listed, and what is not reported.
+
+use super::{
+    Files, Imported, Options, Wanted, deployment, import, imported, imported_with, loses, service, value, workload,
+};
+use crate::import::message::{Message, code};
+
+fn ids(found: &Imported) -> Vec<String> {
+    let scenario = crate::scenario::parse("imported", &found.scenario, &[], None).unwrap_or_else(|it| panic!("{it}"));
+    let in_json: Vec<_> = found.json()["gaps"].as_array().unwrap().iter().map(|gap| gap["id"].clone()).collect();
+    let ids: Vec<String> = scenario.gaps.iter().map(|gap| gap.id.clone()).collect();
+    assert_eq!(in_json, ids);
+    ids
+}
+
+fn gaps(text: &str) -> Vec<String> {
+    ids(&imported(text))
+}
+
+fn object(api: &str, kind: &str, metadata: &str, rest: &str) -> String {
+    format!("---\n{{apiVersion: {api}, kind: {kind}, metadata: {{{metadata}}}, {rest}}}\n")
+}
+
+fn annotated(text: &str, after: &str, annotation: &str) -> String {
+    text.replacen(after, &format!("{after}annotations: {{{annotation}}}, "), 1)
+}
+
+const NONE: [&str; 0] = [];
+
+#[test]
+fn a_pod_field_that_could_hide_a_violation_is_a_gap() {
+    for (pod, field) in [
+        ("schedulerName: volcano", "schedulerName"),
+        ("runtimeClassName: gvisor", "runtimeClassName"),
+        ("schedulingGates: [{name: a}]", "schedulingGates"),
+        ("readinessGates: [{conditionType: example.com/warm}]", "readinessGates"),
+        ("volumes: [{name: a, gcePersistentDisk: {pdName: a}}]", "gcePersistentDisk"),
+        ("containers: [{name: a, image: a, resources: {limits: {nvidia.com/gpu: 1}}}]", "nvidia.com/gpu"),
+        ("affinity: {podAntiAffinity: {requiredDuringScheduling: [{}]}}", "requiredDuringScheduling"),
+        ("fieldOfTheFuture: false", "fieldOfTheFuture"),
+    ] {
+        assert_eq!(gaps(&deployment(pod, "")), [format!("field:default/web:{field}")]);
+    }
+}
+
+#[test]
+fn defaults_and_harmless_values_are_not_reported() {
+    let pod = "schedulerName: default-scheduler, runtimeClassName: '', schedulingGates: [], dnsPolicy: Default, \
+               readinessGates: [{conditionType: target-health.elbv2.k8s.aws/a}], unknown: null";
+    let spec = ", internalTrafficPolicy: Cluster, sessionAffinity: None, publishNotReadyAddresses: false";
+    let found = imported(&(deployment(pod, "  paused: false\n") + &service(spec)));
+    assert_eq!((ids(&found).len(), found.counts.lost), (0, 0));
+    assert_eq!(gaps(&workload("DaemonSet", "runtimeClassName: nvidia", "")), NONE);
+    assert_eq!(gaps(&deployment("runtimeClassName: nvidia", "  replicas: 0\n")), NONE);
+}
+
+#[test]
+fn an_unknown_field_outside_the_pod_template_is_only_listed() {
+    let found = imported(&deployment("", "  surprise: 1\n"));
+    assert!(ids(&found).is_empty() && loses(&found, "surprise"));
+}
+
+#[test]
+fn an_id_survives_edits_and_the_location_follows_them() {
+    let text = deployment("schedulerName: volcano", "");
+    let [before, after] =
+        [text.clone(), format!("# a\n# b\n{text}")].map(|text| imported(&text).json()["gaps"][0].clone());
+    assert_eq!(before["id"], after["id"]);
+    assert_eq!([&before["location"], &after["location"]], ["all.yaml:9", "all.yaml:11"]);
+    assert_eq!(gaps(&deployment("\"a b$(c),d\": 1", "")), ["field:default/web:a_b__c__d"]);
+}
+
+#[test]
+fn service_fields_are_gaps_only_where_they_can_lose_requests() {
+    let of = |kind: &str, spec: &str| gaps(&(workload(kind, "", "") + &service(spec)));
+    assert_eq!(of("Deployment", ", internalTrafficPolicy: Local"), ["field:default/web:internalTrafficPolicy"]);
+    assert_eq!(of("DaemonSet", ", internalTrafficPolicy: Local"), NONE);
+    assert_eq!(of("Deployment", ", publishNotReadyAddresses: true"), ["field:default/web:publishNotReadyAddresses"]);
+    assert_eq!(of("StatefulSet", ", publishNotReadyAddresses: true, clusterIP: None"), NONE);
+}
+
+#[test]
+fn annotations_are_classified_under_known_prefixes_only() {
+    let on_service = |key: &str| {
+        gaps(&(deployment("", "") + &annotated(&service(", type: LoadBalancer"), "metadata: {", &format!("{key}: a"))))
+    };
+    let aws = "service.beta.kubernetes.io/aws-load-balancer-";
+    assert_eq!(on_service(&format!("{aws}ssl-cert")), NONE);
+    assert_eq!(on_service("example.com/team"), NONE);
+    for name in ["target-node-labels", "new-setting"] {
+        assert_eq!(on_service(&format!("{aws}{name}")), [format!("field:default/web:{aws}{name}")]);
+    }
+    let on_pod = |annotation: &str| gaps(&annotated(&deployment("", ""), "    metadata: {", annotation));
+    assert_eq!(on_pod("dapr.io/enabled: 'true'"), ["field:default/web:dapr.io/enabled"]);
+    assert_eq!(on_pod("dapr.io/enabled: 'false'"), NONE);
+}
+
+#[test]
+fn nodes_share_one_gap_that_survives_their_replacement() {
+    let node = |name: &str| {
+        object("v1", "Node", &format!("name: {name}"), "status: {conditions: [{type: Ready, status: Unknown}], new: 1}")
+    };
+    let found = imported(&(node("a") + &node("b")));
+    assert_eq!(ids(&found), ["field:nodes:conditions"]);
+    assert!(found.scenario.contains("(and 1 more like it)"));
+}
+
+#[test]
+fn a_custom_resource_is_a_gap_unless_its_pods_are_in_the_input() {
+    let kafka = |spec: &str| object("kafka.strimzi.io/v1", "Kafka", "name: bus", &format!("spec: {spec}"));
+    let web = deployment("", "");
+    assert_eq!(gaps(&(web.clone() + &kafka("{kafka: {replicas: 3}}"))), ["operator:default/bus:Kafka"]);
+    assert_eq!(gaps(&(web.clone() + &kafka("{kafka: {replicas: 0, podTemplate: {a: b}}}"))), NONE);
+    assert_eq!(gaps(&(web.clone() + &kafka("{topics: [a]}"))), NONE);
+
+    let owned_by = |kind: &str| format!("name: bus-{kind}, ownerReferences: [{{kind: {kind}, name: bus}}]");
+    let set = object("core.strimzi.io/v1", "Set", &owned_by("Kafka").replace("bus-Kafka", "bus"), "spec: {}");
+    let pod = object("v1", "Pod", &owned_by("Set"), "spec: {containers: [{name: a, image: a}]}");
+    assert_eq!(gaps(&(kafka("{kafka: {replicas: 3}}") + &set + &pod)), NONE);
+}
+
+fn ingress(backend: &str) -> String {
+    object(
+        "networking.k8s.io/v1",
+        "Ingress",
+        "name: door",
+        &format!("spec: {{defaultBackend: {{service: {backend}}}}}"),
+    )
+}
+
+#[test]
+fn a_service_or_ingress_that_reaches_no_pod_is_a_gap() {
+    let web = deployment("", "");
+    let leader = |metadata: &str| object("v1", "Service", metadata, "spec: {selector: {app: web, role: leader}}");
+    let manifests = web.clone() + &leader("name: leader");
+    assert_eq!(gaps(&manifests), ["no-pods:default/leader"]);
+    let found = imported(&(manifests.clone() + &ingress("{name: leader}")));
+    assert_eq!(ids(&found), ["no-pods:default/leader"]);
+    assert!(found.scenario.contains("Ingress door reaches no pod") && !found.scenario.contains("more like it"));
+    assert_eq!(gaps(&(web.clone() + &ingress("{name: redirect, port: {name: use-annotation}}"))), NONE);
+
+    let pod = "spec: {containers: [{name: a, image: a}]}, status: {phase: Running}";
+    let dump = web + &leader("name: leader, uid: a") + &object("v1", "Pod", "name: p, labels: {app: web}", pod);
+    assert!(gaps(&dump).is_empty() && loses(&imported(&dump), "Service leader"));
+
+    let wanted = Wanted { selector: Some(crate::import::Selector::default()), ..Wanted::default() };
+    assert_eq!(ids(&imported_with(&manifests, &Options { wanted, ..Options::default() })), NONE);
+}
+
+#[test]
+fn a_service_or_budget_for_only_some_pods_is_a_gap() {
+    let pod = |name: &str, role: &str| {
+        let metadata = format!("name: {name}, labels: {{app: web, role: {role}}}");
+        object("v1", "Pod", &metadata, "spec: {containers: [{name: a, image: a}]}")
+    };
+    let pods = deployment("", "  replicas: 2\n") + &pod("a", "leader") + &pod("b", "replica");
+    let leader = object("v1", "Service", "name: leader", "spec: {selector: {role: leader}}");
+    assert_eq!(gaps(&(pods.clone() + &leader)), ["field:default/leader:selector"]);
+    let spec = "spec: {minAvailable: 1, selector: {matchLabels: {role: leader}}}";
+    let budget = object("policy/v1", "PodDisruptionBudget", "name: b, ownerReferences: [{kind: Db, name: d}]", spec);
+    assert_eq!(gaps(&(pods + &budget)), ["field:default/b:selector"]);
+}
+
+#[test]
+fn a_gateway_is_a_gap_unless_its_proxies_are_known() {
+    let api = "gateway.networking.k8s.io/v1";
+    let route = object(
+        api,
+        "HTTPRoute",
+        "name: r",
+        "spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web}]}]}",
+    );
+    let of_class = |class: &str| {
+        let gateway = object(api, "Gateway", "name: edge", &format!("spec: {{gatewayClassName: {class}}}"));
+        gaps(&(deployment("", "") + &service("") + &route + &gateway))
+    };
+    assert_eq!(of_class("envoy"), ["gateway:default/edge"]);
+    assert_eq!(of_class("gke-l7-global-external-managed"), NONE);
+}
+
+#[test]
+fn a_budget_that_selects_nothing_is_a_warning() {
+    let spec = "spec: {maxUnavailable: 1, selector: {matchLabels: {app: wbe}}}";
+    let found = imported(&(deployment("", "") + &object("policy/v1", "PodDisruptionBudget", "name: b", spec)));
+    assert!(
+        ids(&found).is_empty() && found.warnings().any(|it| it.text.contains("PodDisruptionBudget b selects no pods"))
+    );
+}
+
+#[test]
+fn a_priority_class_can_forbid_preemption() {
+    let class = object("scheduling.k8s.io/v1", "PriorityClass", "name: c", "value: 9, preemptionPolicy: Never");
+    for pod in ["priorityClassName: c", "priorityClassName: c, preemptionPolicy: Never"] {
+        let found = imported(&(deployment(pod, "") + &class));
+        assert_eq!((value(&found, "[app.web]", "preempts").as_deref(), ids(&found).len()), (Some("false"), 0));
+    }
+}
+
+#[test]
+fn unread_files_and_denied_kinds_are_gaps() {
+    let home = tempfile::tempdir().unwrap();
+    for (name, text) in [
+        ("web.yaml", deployment("", "").as_str()),
+        ("chart.yaml", "{{- if .Values.on }}\napiVersion: v1\nkind: Service\n{{- end }}\n"),
+        ("cluster.tf", "# Production\nresource \"aws_eks_cluster\" \"main\" {}\n"),
+        ("module.tf", "module \"eks\" {\n  source = \"terraform-aws-modules/eks/aws\"\n}\n"),
+        ("lookup.tf", "data \"aws_eks_cluster\" \"main\" {}\nresource \"aws_s3_bucket\" \"logs\" {}\n"),
+        (
+            "plan.json",
+            r#"{"format_version": "1.2", "terraform_version": "1.9.0", "a": [{"type": "google_container_node_pool"}]}"#,
+        ),
+    ] {
+        std::fs::write(home.path().join(name), text).unwrap();
+    }
+    let mut files = Files::read(&[home.path().to_owned()], &mut std::io::empty()).unwrap();
+    files.messages.push(Message::warning(code::DENIED, "Node", "denied").help("grant it"));
+    let found = import(&files, &Options::default()).unwrap();
+    let short = |id: &String| format!("{}:{}", id.split(':').next().unwrap(), id.rsplit(['/', ':']).next().unwrap());
+    assert_eq!(
+        ids(&found).iter().map(short).collect::<Vec<_>>(),
+        ["denied:Node", "terraform:cluster.tf", "terraform:module.tf", "terraform:plan.json", "unrendered:chart.yaml"]
+    );
+    assert!(found.scenario.contains("cluster.tf:2\""));
+}
