@@ -42,6 +42,7 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
         mesh::rows(app, objects, cluster.version.as_ref().map(|version| version.value));
         rollout::rows(app);
         volumes::rows(app, &lookup);
+        super::apps::protection::rows(app);
     }
     let services = services::services(objects, &mut apps, &lookup);
     scaling::rows(&mut apps, &services, objects, &mut general.lost);
@@ -57,6 +58,8 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     let webhooks = webhooks::tables(objects, &apps, &services, &mut general.lost);
     let runs_on_masters = cluster.masters.as_ref().is_some_and(|masters| masters.schedulable.is_some());
     room::fill(&mut cluster.pools, &apps, runs_on_masters);
+    machines::karpenter_settings(&mut cluster.pools, objects);
+    let strategy = plan::strategy(&mut cluster, plan);
     let inventory = Inventory::of(&cluster, &apps);
     let quotas = quotas::tables(objects, &apps, &mut general.gaps);
     affinity::rows(&mut apps, objects, &inventory);
@@ -83,7 +86,7 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     tables.extend(apps.into_iter().map(|app| app.table));
     tables.extend(budgets.into_iter().chain(quotas.into_iter().map(|(_, table)| table)).chain(webhooks));
     tables.append(&mut cluster.actors);
-    tables.push(plan::strategy(&cluster, plan));
+    tables.push(strategy);
     Composed { tables, messages, apps: count, machines, workloads, places }
 }
 
@@ -161,10 +164,10 @@ fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, mut table: T
                     &Known { value: zones.value.clamp(1, 9), origin: zones.origin.clone() },
                 );
             }
-            if let Some((spot, cpu, memory)) = masters.schedulable {
-                table.taken("control_plane.schedulable", true, spot);
-                table.taken("control_plane.cpu", cpu.max(1), spot);
-                table.taken("control_plane.memory", memory.max(1), spot);
+            if let Some(size) = &masters.schedulable {
+                table.taken("control_plane.schedulable", true, size.spot);
+                table.known("control_plane.cpu", &size.cpu);
+                table.known("control_plane.memory", &size.memory);
             }
         }
         None => table.guessed(
@@ -206,6 +209,7 @@ fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
     if let Some(spot) = pool.unbalanced {
         table.taken("in_load_balancer", false, spot);
     }
+    table.rows.extend(pool.rows.iter().cloned());
     table.lost.clone_from(&pool.lost);
     table
 }

@@ -51,6 +51,7 @@ mod pattern;
 mod pieces;
 mod plan;
 mod program;
+mod pool_tools;
 mod quantity;
 mod read;
 mod render;

@@ -8,6 +8,7 @@ use super::cloud::{self, Cloud};
 use super::gaps::{self, Gap};
 use super::layout::{self, LayoutKeys};
 use super::page::Page;
+use super::pool_strategy::PoolStrategies;
 use super::strategy::Chosen;
 use super::{
     Limits, Own, app, budget, checks, cluster, fault, hops, objective, pool, probe, rollout, section, strategy,
@@ -35,6 +36,8 @@ pub(super) struct Lower<'a> {
     pub(super) page: Page,
     /// The cloud that the strategy upgrades in, if it is one's own.
     pub(super) cloud: Option<Cloud>,
+    /// The name in `[strategy]`, which is read after the node pools.
+    pub(super) strategy: Option<String>,
     /// Whether kops made the cluster.
     pub(super) is_kops: bool,
     /// How long the tool that made the cluster lets machines wait for their pods when they stop.
@@ -50,6 +53,7 @@ pub(super) struct Lowered {
     pub(super) spec: Arc<Spec>,
     pub(super) layout: Arc<Layout>,
     pub(super) strategy: Chosen,
+    pub(super) pool_strategies: Option<PoolStrategies>,
     pub(super) rollouts: Vec<Rollout>,
     pub(super) beside: Vec<Beside>,
     pub(super) faults: Vec<FaultSpec>,
@@ -112,7 +116,9 @@ pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnost
     reader.finish();
     let (spec, resolved) = (Arc::new(spec), lower.page.text().to_owned());
     let presets = lower.presets.into_iter().collect();
+    let pool_strategies = PoolStrategies::of(&pools, &strategy);
     Lowered {
+        pool_strategies,
         name,
         about,
         spec,
@@ -136,6 +142,7 @@ impl<'a> Lower<'a> {
             own,
             page: Page::default(),
             cloud: Cloud::of(root),
+            strategy: cloud::tool(root).map(str::to_owned),
             is_kops: cloud::is_kops(root),
             shutdown_grace: Span::ZERO,
             presets: BTreeSet::new(),

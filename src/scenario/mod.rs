@@ -27,6 +27,7 @@ mod page;
 mod plane_records;
 mod pool;
 mod pool_records;
+mod pool_strategy;
 mod presets;
 mod probe;
 mod record;
@@ -38,6 +39,7 @@ mod service_balancer_records;
 pub mod shipped;
 #[cfg(test)]
 mod shipped_tests;
+mod skew;
 mod strategy;
 #[cfg(test)]
 mod tests;

@@ -16,6 +16,7 @@ pub(super) mod operated;
 pub(super) mod placement;
 pub(super) mod pod;
 pub(super) mod probes;
+pub(super) mod protection;
 pub(super) mod quotas;
 mod requests;
 mod roles;
