@@ -10,7 +10,7 @@ pub mod aks_auto_upgrade;
 mod annotations;
 pub mod baselines;
 pub mod beside;
-mod budgets;
+pub(crate) mod budgets;
 pub mod by_hand;
 pub mod catalog;
 pub mod cluster_api;
