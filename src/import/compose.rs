@@ -2,8 +2,8 @@
 
 use super::apps::lookup::Lookup;
 use super::apps::{
-    App, Shape, affinity, budgets, clouds, custom, entries, live, mesh, operated, placement, pod, probes, quotas,
-    rollout, scaling, services, termination, volumes, webhooks, workloads,
+    App, Shape, affinity, budgets, clouds, custom, entries, live, mesh, operated, placement, pod, probes, protection,
+    quotas, rollout, scaling, services, termination, volumes, webhooks, workloads,
 };
 use super::fields;
 use super::inventory::Inventory;
@@ -42,7 +42,7 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
         mesh::rows(app, objects, cluster.version.as_ref().map(|version| version.value));
         rollout::rows(app);
         volumes::rows(app, &lookup);
-        super::apps::protection::rows(app);
+        protection::rows(app);
     }
     let services = services::services(objects, &mut apps, &lookup);
     scaling::rows(&mut apps, &services, objects, &mut general.lost);
@@ -211,6 +211,7 @@ fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
     }
     table.rows.extend(pool.rows.iter().cloned());
     table.lost.clone_from(&pool.lost);
+    table.gaps.clone_from(&pool.gaps);
     table
 }
 

@@ -12,7 +12,7 @@ use super::message::{Message, code};
 use super::node::Spot;
 use super::objects::{Object, Wanted};
 use super::page::place;
-use super::sheet::{Table, quoted};
+use super::sheet::{Lost, Table, quoted};
 
 /// What a gap in an object is about. It determines the start of the id.
 #[derive(Clone, Copy, Debug)]
@@ -58,6 +58,12 @@ impl Gap {
             Topic::NoPods { namespace, service } => format!("{NO_PODS}:{namespace}/{service}"),
         };
         Gap { id: shell_safe(&id), message, fix: fix.to_owned(), location: object.at.spot() }
+    }
+
+    /// A gap in the upgrade settings of a node pool.
+    pub(super) fn of_pool(pool: &str, lost: &Lost, fix: &str) -> Gap {
+        let id = shell_safe(&format!("pool:{pool}:{}", lost.field.replace(' ', "-")));
+        Gap { id, message: lost.reason.clone(), fix: fix.to_owned(), location: lost.spot }
     }
 
     /// Moves the gap from the start of its object to one of the object's fields.

@@ -34,8 +34,21 @@ pub(super) fn outer(node: Node) -> Node {
 }
 
 /// Fields of `metadata` that stand in the object itself, as written by `encoding/json` for an embedded struct.
-const METADATA: [&str; 7] =
-    ["name", "namespace", "labels", "annotations", "selfLink", "ownerReferences", "creationTimestamp"];
+const METADATA: [&str; 13] = [
+    "name",
+    "generateName",
+    "namespace",
+    "uid",
+    "resourceVersion",
+    "generation",
+    "labels",
+    "annotations",
+    "selfLink",
+    "ownerReferences",
+    "finalizers",
+    "creationTimestamp",
+    "deletionTimestamp",
+];
 
 /// Fields that hold labels.
 const LABELS: [&str; 3] = ["matchLabels", "NodeSelector", "Selector"];

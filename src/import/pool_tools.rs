@@ -68,7 +68,10 @@ fn own_tool(pool: &mut Pool, tools: Tools<'_>) -> Option<&'static str> {
          latter for every pool",
         pool.name, tools.chosen
     );
-    pool.lost.extend(pool.named.map(|spot| Lost { field: "upgrade tool".to_owned(), reason, spot }));
+    if let Some(spot) = pool.named {
+        let lost = Lost { field: "upgrade tool".to_owned(), reason, spot };
+        pool.lose_as_gap(lost, &format!("run again with `--strategy {own}`"));
+    }
     None
 }
 

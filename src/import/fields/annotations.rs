@@ -9,7 +9,13 @@ const OTHERS: Rule = irrelevant("*", "no component that takes part in an upgrade
 const SET_LOAD_BALANCER: &str = "set `load_balancer` in the imported scenario";
 
 pub(super) const POD: Schema = &[
-    simulated("karpenter.sh/do-not-disrupt karpenter.sh/do-not-evict cluster-autoscaler.kubernetes.io/safe-to-evict"),
+    simulated("karpenter.sh/do-not-disrupt cluster-autoscaler.kubernetes.io/safe-to-evict"),
+    gap(
+        "karpenter.sh/do-not-evict",
+        "older versions of Karpenter do not replace a node that runs such a pod",
+        "replace the annotation with `karpenter.sh/do-not-disrupt`, which is simulated",
+    )
+    .when(|field| field.is_enabled()),
     irrelevant("cluster-autoscaler.kubernetes.io/*", "it affects only scaling, not the drains of an upgrade"),
     simulated(
         "sidecar.istio.io/inject sidecar.istio.io/nativeSidecar *linkerd.io/proxy-enable-native-sidecar \

@@ -37,6 +37,7 @@ pub(super) fn report<'a>(objects: &[Object<'a>], apps: &mut [App<'a>], services:
     }
     let backends: BTreeMap<_, _> =
         services.iter().map(|it| ((it.object.namespace, it.object.name), &it.apps)).collect();
+    let drained = nodes_with_pods_to_evict(apps);
     // A workload without a template is not among `apps`.
     let is_left = |it: &&Object<'_>| it.at.get("spec.workloadRef").is_some() && it.kind == Kind::Deployment;
     for object in objects.iter().filter(|object| !makes_pods(object.kind) || is_left(object)) {
@@ -44,11 +45,22 @@ pub(super) fn report<'a>(objects: &[Object<'a>], apps: &mut [App<'a>], services:
         let selected = selected.map_or(&[][..], |indexes| indexes);
         let usage = Usage {
             is_per_node: !selected.is_empty() && selected.iter().all(|index| apps[*index].shape == Shape::DaemonSet),
-            is_active: object.kind != Kind::Service || selected.iter().any(|index| apps[*index].has_clients()),
+            is_active: if object.kind == Kind::Node {
+                drained.as_ref().is_none_or(|nodes| nodes.contains(object.name))
+            } else {
+                object.kind != Kind::Service || selected.iter().any(|index| apps[*index].has_clients())
+            },
         };
         let table = selected.first().map_or(&mut *cluster, |index| &mut apps[*index].table);
         write(unsupported(object, usage), object, table);
     }
+}
+
+/// `None` if the input does not say where any pod runs.
+fn nodes_with_pods_to_evict<'a>(apps: &[App<'a>]) -> Option<BTreeSet<&'a str>> {
+    let pods = apps.iter().filter(|app| app.shape != Shape::DaemonSet).flat_map(|app| &app.pods);
+    let nodes: BTreeSet<&str> = pods.filter_map(|pod| pod.at.text_at("spec.nodeName")).collect();
+    (!nodes.is_empty()).then_some(nodes)
 }
 
 /// What the rest of the input says about an object.
@@ -56,7 +68,8 @@ pub(super) fn report<'a>(objects: &[Object<'a>], apps: &mut [App<'a>], services:
 struct Usage {
     /// See [`Field::is_per_node`].
     is_per_node: bool,
-    /// False for a workload without replicas and a Service without clients, whose known fields cannot hide a violation.
+    /// False for a workload without replicas, a Service without clients and a Node without pods to evict. Their known
+    /// fields cannot hide a violation.
     is_active: bool,
 }
 

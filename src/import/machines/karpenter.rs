@@ -55,13 +55,17 @@ pub(in crate::import) fn settings(pools: &mut [Pool], objects: &[Object<'_>]) {
             pool.setting("termination_grace_period", grace, duration);
         }
         let Some(first) = parts.first_mut() else { continue };
-        first.lost.extend(budgets.lost);
+        for lost in budgets.lost {
+            first.lose_as_gap(lost, "check that the budget lets Karpenter replace nodes during the upgrade");
+        }
         let reason = "NodePool limits are ignored; a real upgrade waits if it needs more capacity than they allow";
-        first.lost.extend(limits.map(|at| Lost {
-            field: "spec.limits".to_owned(),
-            reason: reason.to_owned(),
-            spot: at.spot(),
-        }));
+        match limits.map(|at| Lost { field: "spec.limits".to_owned(), reason: reason.to_owned(), spot: at.spot() }) {
+            // Without Nodes, the pool's size is an assumption.
+            Some(lost) if !first.nodes.is_empty() => {
+                first.lose_as_gap(lost, "raise the limits, or check that they leave room for replacement nodes");
+            }
+            lost => first.lost.extend(lost),
+        }
     }
 }
 

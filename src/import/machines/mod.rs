@@ -95,6 +95,7 @@ pub(super) struct Pool {
     /// Kept out of load balancers.
     pub(super) unbalanced: Option<Spot>,
     pub(super) lost: Vec<Lost>,
+    pub(super) gaps: Vec<Gap>,
 }
 
 /// An upgrade tool, with the settings that the input gives.
@@ -111,6 +112,12 @@ impl Strategy {
 }
 
 impl Pool {
+    /// Lists a setting that is not simulated, and makes it a gap because it could hide a stalled or harmful upgrade.
+    pub(super) fn lose_as_gap(&mut self, lost: Lost, fix: &str) {
+        self.gaps.push(Gap::of_pool(&self.name, &lost, fix));
+        self.lost.push(lost);
+    }
+
     pub(super) fn new(name: &str, named: Option<Spot>) -> Pool {
         Pool {
             name: name.to_owned(),
@@ -129,6 +136,7 @@ impl Pool {
             nodes: Vec::new(),
             unbalanced: None,
             lost: Vec::new(),
+            gaps: Vec::new(),
         }
     }
 

@@ -103,6 +103,19 @@ fn nodes_share_one_gap_that_survives_their_replacement() {
     let found = imported(&(node("a") + &node("b")));
     assert_eq!(ids(&found), ["field:nodes:conditions"]);
     assert!(found.scenario.contains("(and 1 more like it)"));
+
+    let pod_on = |node: &str| {
+        let spec = format!("spec: {{nodeName: {node}, containers: [{{name: a, image: a}}]}}");
+        object("v1", "Node", "name: ready", "spec: {}") + &object("v1", "Pod", "name: p", &spec)
+    };
+    assert_eq!(gaps(&(node("a") + &pod_on("a"))), ["field:nodes:conditions"]);
+    assert_eq!(gaps(&(node("a") + &pod_on("ready"))), NONE);
+}
+
+#[test]
+fn a_karpenter_budget_that_is_ignored_is_a_gap() {
+    let spec = "spec: {disruption: {budgets: [{nodes: '0', schedule: '*/5 * * * 1', duration: 1h}]}}";
+    assert_eq!(gaps(&object("karpenter.sh/v1", "NodePool", "name: a", spec)), ["pool:a:spec.disruption.budgets"]);
 }
 
 #[test]
