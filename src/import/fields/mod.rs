@@ -18,6 +18,7 @@ use super::apps::services::Service;
 use super::apps::{App, Shape};
 use super::gaps::{Gap, Topic};
 use super::kinds::Kind;
+use super::machines::is_static;
 use super::node::{At, Spot, Value};
 use super::objects::{Object, makes_pods};
 use super::sheet::Table;
@@ -37,7 +38,7 @@ pub(super) fn report<'a>(objects: &[Object<'a>], apps: &mut [App<'a>], services:
     }
     let backends: BTreeMap<_, _> =
         services.iter().map(|it| ((it.object.namespace, it.object.name), &it.apps)).collect();
-    let drained = nodes_with_pods_to_evict(apps);
+    let drained = nodes_with_pods_to_evict(objects);
     // A workload without a template is not among `apps`.
     let is_left = |it: &&Object<'_>| it.at.get("spec.workloadRef").is_some() && it.kind == Kind::Deployment;
     for object in objects.iter().filter(|object| !makes_pods(object.kind) || is_left(object)) {
@@ -56,11 +57,12 @@ pub(super) fn report<'a>(objects: &[Object<'a>], apps: &mut [App<'a>], services:
     }
 }
 
-/// `None` if the input does not say where any pod runs.
-fn nodes_with_pods_to_evict<'a>(apps: &[App<'a>]) -> Option<BTreeSet<&'a str>> {
-    let pods = apps.iter().filter(|app| app.shape != Shape::DaemonSet).flat_map(|app| &app.pods);
-    let nodes: BTreeSet<&str> = pods.filter_map(|pod| pod.at.text_at("spec.nodeName")).collect();
-    (!nodes.is_empty()).then_some(nodes)
+/// Includes terminating pods, which a drain also waits for. `None` if the input has no Pods.
+fn nodes_with_pods_to_evict<'a>(objects: &[Object<'a>]) -> Option<BTreeSet<&'a str>> {
+    let mut pods = objects.iter().filter(|object| object.kind == Kind::Pod).peekable();
+    pods.peek()?;
+    let stays = |pod: &Object<'_>| is_static(pod) || pod.owner().is_some_and(|(kind, _)| kind == "DaemonSet");
+    Some(pods.filter(|pod| !stays(pod)).filter_map(|pod| pod.at.text_at("spec.nodeName")).collect())
 }
 
 /// What the rest of the input says about an object.

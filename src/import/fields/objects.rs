@@ -297,8 +297,12 @@ const NODE: Schema = &[
         "status",
         &[
             simulated("allocatable capacity nodeInfo"),
-            gap("conditions", "the node is not Ready, but is simulated as healthy", "repair or remove the node")
-                .when(is_not_ready),
+            gap(
+                "conditions",
+                "the node is not Ready, so a drain may wait forever for its pods to stop",
+                "repair or remove the node",
+            )
+            .when(is_not_ready),
             irrelevant("*", "addresses, cached images and other reports of the kubelet"),
         ],
     ),

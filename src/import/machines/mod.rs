@@ -21,6 +21,7 @@ pub(super) use nodes::LiveNode;
 pub(super) use static_pods::is_static;
 pub(super) use tools::are_related;
 
+use super::gaps::Gap;
 use super::machine_size::machine_size;
 use super::naming::Names;
 use super::node::{At, Spot};

@@ -46,6 +46,9 @@ pub(in crate::import) struct LiveNode {
 /// The taint that mirrors `spec.unschedulable`.
 const CORDON: &str = "node.kubernetes.io/unschedulable";
 
+/// The taints of a node whose Ready condition is False or Unknown.
+const NOT_READY: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
+
 /// A Node object, with its labels and taints read.
 struct Machine<'a> {
     labels: Labels<'a>,
@@ -113,7 +116,7 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
         .filter(is_machine)
         .map(|object| Machine {
             labels: object.labels(),
-            taints: Taint::all(object.at, "spec.taints"),
+            taints: taints(object),
             static_pods: static_pods.remove(object.name).unwrap_or_default(),
             object: *object,
         })
@@ -131,6 +134,16 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     cluster.version = all().filter_map(kubelet).max_by_key(|known| known.value);
     cluster.strategy = masters.iter().find_map(|node| provider::tool(&node.object));
     cluster
+}
+
+/// A Node's taints, including the one that the node lifecycle controller gives to a node that is not Ready.
+fn taints(node: &Object<'_>) -> Vec<Taint> {
+    let mut taints = Taint::all(node.at, "spec.taints");
+    let is_not_ready = |at: At<'_>| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True");
+    if node.at.list("status.conditions").any(is_not_ready) && !taints.iter().any(|it| NOT_READY.contains(&&*it.key)) {
+        taints.push(Taint::new(NOT_READY[0], "NoSchedule"));
+    }
+    taints
 }
 
 fn kubelet(node: &Machine<'_>) -> Option<Known<Version>> {

@@ -109,7 +109,8 @@ fn nodes_share_one_gap_that_survives_their_replacement() {
         object("v1", "Node", "name: ready", "spec: {}") + &object("v1", "Pod", "name: p", &spec)
     };
     assert_eq!(gaps(&(node("a") + &pod_on("a"))), ["field:nodes:conditions"]);
-    assert_eq!(gaps(&(node("a") + &pod_on("ready"))), NONE);
+    let idle = imported(&(node("a") + &pod_on("ready")));
+    assert!(ids(&idle).is_empty() && idle.scenario.contains("node.kubernetes.io/not-ready:NoSchedule"));
 }
 
 #[test]
