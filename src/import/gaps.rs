@@ -83,8 +83,7 @@ pub(super) fn topic_of(message: &Message) -> Option<&'static str> {
 }
 
 fn of_message(message: &Message) -> Option<Reported> {
-    let is_line = |(_, line): &(&str, &str)| line.parse::<u32>().is_ok();
-    let subject = message.place.rsplit_once(':').filter(is_line).map_or(&*message.place, |(file, _)| file);
+    let subject = without_position(&message.place);
     Some(Gap {
         id: shell_safe(&format!("{}:{}", topic_of(message)?, subject.trim_start_matches("./").trim_end_matches('/'))),
         message: message.text.clone(),
@@ -92,6 +91,14 @@ fn of_message(message: &Message) -> Option<Reported> {
         // The place of a denied kind is the kind.
         location: (message.code != code::DENIED).then(|| message.place.clone()),
     })
+}
+
+/// Removes the line and column from `FILE:LINE:COLUMN`.
+fn without_position(place: &str) -> &str {
+    match place.rsplit_once(':') {
+        Some((rest, number)) if number.parse::<u32>().is_ok() => without_position(rest),
+        Some(_) | None => place,
+    }
 }
 
 /// All gaps, ordered by id. Gaps that share an id are merged into the first.

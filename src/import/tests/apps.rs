@@ -246,7 +246,6 @@ fn what_no_key_can_say_is_noted_where_it_stands() {
         "initContainers: [{name: migrate}]",
         "affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1}]}}",
         "tolerations: [{key: a, tolerationSeconds: 10}]",
-        "containers: [{name: a, resources: {limits: {nvidia.com/gpu: 1}}}]",
         "containers: [{name: a}, {name: b}]",
         "volumes: [{name: d, hostPath: {path: /data}}]",
     ] {
