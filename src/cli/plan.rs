@@ -105,7 +105,8 @@ impl Source {
         words.extend(input_words(plan));
         words.extend(plan.to.iter().flat_map(|to| ["--to".to_owned(), to.clone()]));
         let command = reproduce(&words);
-        let (line, warnings) = (imported.line(), imported.warnings());
+        let warnings = imported.warnings().filter(|warning| warning.code != rollproof::import::code::NOT_LISTED);
+        let (line, warnings) = (imported.line(), warnings.collect::<Vec<_>>());
         warnings.iter().take(WARNINGS_MAX).for_each(|warning| terminal.note(&warning.to_string()));
         let more = match warnings.len().saturating_sub(WARNINGS_MAX) {
             0 => String::new(),

@@ -1,9 +1,11 @@
 //! Objects to the tables of a scenario: the cluster, its pools, its apps and who upgrades it.
 
+use super::apps::lookup::Lookup;
 use super::apps::{
-    App, Shape, affinity, balancers, budgets, calls, entries, live, mesh, operated, placement, pod, quotas, rollout,
-    scaling, services, unsaid, volumes, webhooks, workloads,
+    App, Shape, affinity, budgets, clouds, custom, entries, live, mesh, operated, placement, pod, probes, protection,
+    quotas, rollout, scaling, services, termination, volumes, webhooks, workloads,
 };
+use super::fields;
 use super::inventory::Inventory;
 use super::machines::{self, Cluster, Pool};
 use super::message::{Message, code};
@@ -11,7 +13,7 @@ use super::node::At;
 use super::objects::Object;
 use super::plan::{self, Plan};
 use super::room;
-use super::sheet::{Known, Lost, Origin, Table, quoted};
+use super::sheet::{Known, Origin, Table, quoted};
 use super::workload::{Workload, workload};
 
 /// A scenario in tables, and what is to be said of the objects.
@@ -28,39 +30,42 @@ pub(super) struct Composed {
 pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At<'_>) -> String) -> Composed {
     let mut cluster = machines::cluster(objects);
     let (mut apps, mut messages) = workloads::workloads(objects, place);
-    let mut lost = std::mem::take(&mut cluster.lost);
+    // Collects what is not simulated and belongs to no workload.
+    let mut general = Table { lost: std::mem::take(&mut cluster.lost), ..Table::new("[cluster]") };
+    general.gaps = custom::gaps(objects, &apps);
     let operated = operated::operated(objects, &apps);
     add(&mut apps, operated);
+    let lookup = Lookup::new(objects);
     for app in &mut apps {
         head(app);
-        pod::rows(app, objects);
+        pod::rows(app, objects, &lookup);
         mesh::rows(app, objects, cluster.version.as_ref().map(|version| version.value));
         rollout::rows(app);
-        volumes::rows(app, objects);
-        super::apps::protection::rows(app);
-        unsaid::rows(app);
+        volumes::rows(app, &lookup);
+        protection::rows(app);
     }
-    let services = services::services(objects, &apps);
-    scaling::rows(&mut apps, &services, objects, &mut lost);
-    let calls = calls::calls(&apps, &services, objects);
-    unsaid::services(&mut apps, &services);
-    entries::missing(objects, &services, &mut lost);
-    let needs_clients = entries::rows(&mut apps, &services, objects, &calls);
-    let upgrades = plan.strategy.or(cluster.strategy.as_ref().map(|strategy| strategy.name.value));
-    balancers::of_cloud(&mut apps, objects, upgrades);
-    let budgets = budgets::rows(&mut apps, objects, &mut lost);
-    let webhooks = webhooks::tables(objects, &apps, &services, &mut lost);
+    let services = services::services(objects, &mut apps, &lookup);
+    scaling::rows(&mut apps, &services, objects, &mut general.lost);
+    let budgets = budgets::rows(&mut apps, objects, &mut general, &mut |at, text| {
+        messages.push(Message::warning(code::DOUBTFUL, place(at), text))
+    });
+    let context = entries::Context { objects, lookup: &lookup, cloud: clouds::detect(&lookup, plan.strategy) };
+    let needs_clients = entries::rows(&mut apps, &services, &context, &mut general);
+    fields::report(objects, &mut apps, &services, &mut general);
+    apps.iter_mut().for_each(probes::rows);
+    let context = termination::Context { lookup: &lookup, version: plan::from(&cluster, plan).value, place };
+    messages.extend(termination::rows(&mut apps, &services, &context));
+    let webhooks = webhooks::tables(objects, &apps, &services, &mut general.lost);
     let runs_on_masters = cluster.masters.as_ref().is_some_and(|masters| masters.schedulable.is_some());
     room::fill(&mut cluster.pools, &apps, runs_on_masters);
     machines::karpenter_settings(&mut cluster.pools, objects);
     let strategy = plan::strategy(&mut cluster, plan);
     let inventory = Inventory::of(&cluster, &apps, plan::from(&cluster, plan).value);
-    let quotas = quotas::tables(objects, &apps, &mut lost);
+    let quotas = quotas::tables(objects, &apps, &mut general.gaps);
     affinity::rows(&mut apps, objects, &inventory);
     for app in &mut apps {
         placement::rows(app, &inventory);
         live::rows(app, &inventory, quotas.iter().any(|(namespace, _)| *namespace == app.object.namespace));
-        manners(app);
         replicas(app);
     }
     if !apps.is_empty() && !apps.iter().any(|app| app.table.rows.iter().any(|row| row.key.starts_with("traffic."))) {
@@ -72,7 +77,7 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     }
     let workers = cluster.pools.iter().filter_map(|pool| Some(pool.count.as_ref()?.value)).sum::<u32>();
     let machines = workers + cluster.masters.as_ref().map_or(0, |masters| masters.count.value);
-    let mut tables = vec![plan::head(&cluster), whole(&cluster, plan, &inventory, lost)];
+    let mut tables = vec![plan::head(&cluster), whole(&cluster, plan, &inventory, general)];
     tables.extend(cluster.pools.iter().map(|pool| pool_table(pool, &inventory, !cluster.actors.is_empty())));
     tables.extend(needs_clients.then(clients));
     let count = apps.len();
@@ -145,30 +150,7 @@ fn replicas(app: &mut App<'_>) {
     app.table.rows.splice(after..after, table.rows);
 }
 
-/// What a process does at SIGTERM decides most, and stands in no file: some images are known for it. Sources: the
-/// Dockerfiles of the official images, whose STOPSIGNAL asks for a graceful end.
-fn manners(app: &mut App<'_>) {
-    const GRACEFUL: [&str; 5] = ["nginx", "httpd", "haproxy", "caddy", "traefik"];
-    let has_users = app.table.rows.iter().any(|row| row.key.starts_with("traffic.") || row.key == "router");
-    if !has_users {
-        return;
-    }
-    let image = app.containers().filter_map(|container| container.text_at("image")).next().unwrap_or_default();
-    let name = image.split('@').next().unwrap_or_default().rsplit('/').next().unwrap_or_default();
-    let name = name.split(':').next().unwrap_or_default();
-    if app.table.has("router") || GRACEFUL.contains(&name) {
-        app.table.guessed("on_sigterm", "\"close-idle\"", "this server is known to shut down gracefully");
-    } else {
-        app.table.guessed(
-            "on_sigterm",
-            "\"exit\"",
-            "manifests do not specify SIGTERM handling; set \"drain\" if the process finishes in-flight requests",
-        );
-    }
-}
-
-fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, lost: Vec<Lost>) -> Table {
-    let mut table = Table::new("[cluster]");
+fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, mut table: Table) -> Table {
     plan::versions(&mut table, cluster, plan);
     match &cluster.masters {
         Some(masters) => {
@@ -197,7 +179,6 @@ fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, lost: Vec<Lo
     inventory.control_plane_rows(cluster, &mut table);
     table.guessed("allow_pending_pods", true, "a pod that fits on no node stays Pending, as in Kubernetes");
     table.rows.extend(cluster.settings.iter().cloned());
-    table.lost = lost;
     table
 }
 
@@ -230,6 +211,7 @@ fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
     }
     table.rows.extend(pool.rows.iter().cloned());
     table.lost.clone_from(&pool.lost);
+    table.gaps.clone_from(&pool.gaps);
     table
 }
 

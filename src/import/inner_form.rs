@@ -34,8 +34,21 @@ pub(super) fn outer(node: Node) -> Node {
 }
 
 /// Fields of `metadata` that stand in the object itself, as written by `encoding/json` for an embedded struct.
-const METADATA: [&str; 7] =
-    ["name", "namespace", "labels", "annotations", "selfLink", "ownerReferences", "creationTimestamp"];
+const METADATA: [&str; 13] = [
+    "name",
+    "generateName",
+    "namespace",
+    "uid",
+    "resourceVersion",
+    "generation",
+    "labels",
+    "annotations",
+    "selfLink",
+    "ownerReferences",
+    "finalizers",
+    "creationTimestamp",
+    "deletionTimestamp",
+];
 
 /// Fields that hold labels.
 const LABELS: [&str; 3] = ["matchLabels", "NodeSelector", "Selector"];
@@ -45,7 +58,9 @@ fn lowered(key: &str) -> Box<str> {
     match key {
         "HTTPGet" => "httpGet".into(),
         "TCPSocket" => "tcpSocket".into(),
-        "NFS" | "RBD" | "FC" => key.to_lowercase().into(),
+        "DNSPolicy" => "dnsPolicy".into(),
+        "DNSConfig" => "dnsConfig".into(),
+        "NFS" | "RBD" | "FC" | "TTY" | "ISCSI" | "UID" => key.to_lowercase().into(),
         _ if key.contains(['.', '/', '-', '_']) => key.into(),
         _ => key.chars().enumerate().map(|(at, c)| if at == 0 { c.to_ascii_lowercase() } else { c }).collect(),
     }

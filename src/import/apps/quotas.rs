@@ -1,11 +1,12 @@
 //! Admission that rejects new pods: ResourceQuotas, and LimitRanges that a pod template violates.
 
 use super::{App, limit_ranges};
+use crate::import::gaps::{Gap, Topic};
 use crate::import::kinds::Kind;
 use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::quantity::{mebibytes, millicores};
-use crate::import::sheet::{Lost, Table, quoted};
+use crate::import::sheet::{Table, quoted};
 
 /// What a hard limit counts.
 #[derive(Clone, Copy, Debug)]
@@ -67,7 +68,7 @@ impl Counted {
 pub(in crate::import) fn tables<'a>(
     objects: &[Object<'a>],
     apps: &[App<'_>],
-    lost: &mut Vec<Lost>,
+    gaps: &mut Vec<Gap>,
 ) -> Vec<(&'a str, Table)> {
     let mut tables = Vec::new();
     // Objects are sorted by namespace.
@@ -77,7 +78,7 @@ pub(in crate::import) fn tables<'a>(
         let apps: Vec<&App<'_>> = apps.iter().filter(|app| app.object.namespace == first.namespace).collect();
         let namespace = Namespace { apps, ranges: of_kind(Kind::LimitRange).collect() };
         let mut own: Vec<Table> = namespace.ranges.iter().filter_map(|range| namespace.limit_range(range)).collect();
-        of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.quota(quota, lost)));
+        of_kind(Kind::Quota).for_each(|quota| own.extend(namespace.quota(quota, gaps)));
         tables.extend(own.into_iter().map(|table| (first.namespace, table)));
     }
     tables
@@ -99,7 +100,7 @@ impl Namespace<'_, '_> {
         Some(table)
     }
 
-    fn quota(&self, quota: &Object<'_>, lost: &mut Vec<Lost>) -> Vec<Table> {
+    fn quota(&self, quota: &Object<'_>, gaps: &mut Vec<Gap>) -> Vec<Table> {
         let mut tables = Vec::new();
         let is_scoped = quota.at.list("spec.scopes").next().is_some() || quota.at.get("spec.scopeSelector").is_some();
         for (key, at) in quota.at.get("spec.hard").into_iter().flat_map(At::entries) {
@@ -111,8 +112,9 @@ impl Namespace<'_, '_> {
                     self.apps.iter().map(|app| (*app, counted.used_by(app, &self.ranges).unwrap_or(hard + 1)));
                 tables.extend(table(quota, &format!("{}/{} ({key})", quota.namespace, quota.name), hard, per_pod));
             } else if hard > 0 && used.is_some_and(|used| used >= hard) {
-                let reason = format!("`{}` is used up, and quotas with scopes are not simulated", quota.name);
-                lost.push(Lost { field: "ResourceQuota".to_owned(), reason, spot: at.spot() });
+                let message = format!("{} is used up, and quotas with scopes are not simulated", quota.title());
+                let fix = "raise the quota, so that a replacement pod fits while the evicted pod terminates";
+                gaps.push(Gap::of(Topic::Field("scopes"), quota, message, fix).at(at.spot()));
             }
         }
         tables

@@ -12,7 +12,7 @@ use crate::import::naming::Names;
 use crate::import::node::{At, Spot};
 use crate::import::objects::{Labels, Object};
 use crate::import::quantity::cpu_and_memory;
-use crate::import::sheet::{Known, Lost};
+use crate::import::sheet::Known;
 use crate::import::versions::version;
 
 /// Labels that mark a control-plane node.
@@ -45,6 +45,9 @@ pub(in crate::import) struct LiveNode {
 
 /// The taint that mirrors `spec.unschedulable`.
 const CORDON: &str = "node.kubernetes.io/unschedulable";
+
+/// The taints of a node whose Ready condition is False or Unknown.
+const NOT_READY: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
 
 /// A Node object, with its labels and taints read.
 struct Machine<'a> {
@@ -84,10 +87,6 @@ impl<'a> Machine<'a> {
         let most = u32::try_from(self.object.at.count_at("status.allocatable.pods")?).ok().filter(|most| *most > 0)?;
         Some(most.saturating_sub(self.static_pods.len() as u32).max(1))
     }
-    fn is_ready(&self) -> bool {
-        let is_not_ready = |at: At<'_>| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True");
-        !self.object.at.list("status.conditions").any(is_not_ready)
-    }
     fn live(&self) -> LiveNode {
         let (cpu, memory) = self.room();
         LiveNode {
@@ -117,7 +116,7 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
         .filter(is_machine)
         .map(|object| Machine {
             labels: object.labels(),
-            taints: Taint::all(object.at, "spec.taints"),
+            taints: taints(object),
             static_pods: static_pods.remove(object.name).unwrap_or_default(),
             object: *object,
         })
@@ -134,12 +133,17 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     let all = || masters.iter().chain(&workers);
     cluster.version = all().filter_map(kubelet).max_by_key(|known| known.value);
     cluster.strategy = masters.iter().find_map(|node| provider::tool(&node.object));
-    for node in all().filter(|node| !node.is_ready()) {
-        let reason =
-            format!("node {} is not Ready, but is simulated as healthy; repair or remove it", node.object.name);
-        cluster.lost.push(Lost { field: "status.conditions".to_owned(), reason, spot: node.spot() });
-    }
     cluster
+}
+
+/// A Node's taints, including the one that the node lifecycle controller gives to a node that is not Ready.
+fn taints(node: &Object<'_>) -> Vec<Taint> {
+    let mut taints = Taint::all(node.at, "spec.taints");
+    let is_not_ready = |at: At<'_>| at.text_at("type") == Some("Ready") && at.text_at("status") != Some("True");
+    if node.at.list("status.conditions").any(is_not_ready) && !taints.iter().any(|it| NOT_READY.contains(&&*it.key)) {
+        taints.push(Taint::new(NOT_READY[0], "NoSchedule"));
+    }
+    taints
 }
 
 fn kubelet(node: &Machine<'_>) -> Option<Known<Version>> {

@@ -1,0 +1,189 @@
+//! Ingresses and routes: the Services that each leads to, and what carries its requests there.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::clouds::Cloud;
+use super::lookup::Lookup;
+use super::routers::{Router, Routers};
+use super::services::Service;
+use super::unreached::{Backend, Unreached};
+use crate::import::gaps::{Gap, Topic};
+use crate::import::kinds::Kind;
+use crate::import::node::At;
+use crate::import::objects::Object;
+use crate::import::sheet::Table;
+
+const DEFAULT_INGRESS_CLASS: &str = "ingressclass.kubernetes.io/is-default-class";
+/// Parts of the names of gateway classes and controllers whose proxies run outside the cluster.
+const MANAGED_GATEWAYS: [&str; 5] = ["gke-", "vpc-lattice", "gateway.k8s.aws", "azure-alb", "alb.networking.azure.io"];
+
+/// What carries a route's requests to its backends.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Carrier {
+    /// An AWS Application Load Balancer. EKS Auto Mode has other defaults than the AWS Load Balancer Controller.
+    Alb { auto_mode: bool },
+    /// A Google Cloud Application Load Balancer.
+    GoogleHttp,
+    /// A proxy among the workloads.
+    Router(Router),
+    /// A controller that is not in the input.
+    Unknown,
+}
+
+/// A path from outside the cluster to a Service.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Route<'s, 'a> {
+    pub(super) object: Object<'a>,
+    pub(super) carrier: Carrier,
+    pub(super) backend: &'s Service<'a>,
+}
+
+/// Resolves routes against the rest of the input.
+pub(super) struct Resolver<'r, 'a> {
+    pub(super) lookup: &'r Lookup<'a>,
+    pub(super) routers: Routers<'r, 'a>,
+    pub(super) cloud: Option<Cloud>,
+}
+
+impl<'a> Resolver<'_, 'a> {
+    /// All paths from outside. Services and Gateways that lead to no pod are reported in `cluster`.
+    pub(super) fn routes<'s>(
+        &self,
+        objects: &[Object<'a>],
+        services: &'s [Service<'a>],
+        cluster: &mut Table,
+    ) -> Vec<Route<'s, 'a>> {
+        let by_name: BTreeMap<_, _> = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect();
+        let (mut routes, mut unreached, mut gateways) = (Vec::new(), Unreached::new(objects), BTreeMap::new());
+        for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
+            let mut backends = BTreeSet::new();
+            object.at.key("spec").into_iter().for_each(|spec| collect_backends(spec, object.namespace, &mut backends));
+            let carriers = self.carriers(object);
+            gateways.extend(self.gateways_without_proxies(object).into_iter().map(|it| ((it.namespace, it.name), it)));
+            for (namespace, name) in backends {
+                if let Some(backend) = by_name.get(&(namespace, name)).filter(|it| !it.apps.is_empty()) {
+                    routes.extend(carriers.iter().map(|it| Route { object: *object, carrier: *it, backend }));
+                } else {
+                    let service = self.lookup.get("Service", namespace, name);
+                    let backend = Backend { namespace, name, object: service, is_exposed: !carriers.is_empty() };
+                    unreached.backend(object, backend, cluster);
+                }
+            }
+        }
+        unreached.services(services, cluster);
+        cluster.gaps.extend(gateways.values().map(missing_proxies));
+        routes
+    }
+
+    /// Empty for a route that applies only inside a service mesh.
+    fn carriers(&self, route: &Object<'a>) -> Vec<Carrier> {
+        if route.kind == Kind::Ingress {
+            vec![self.of_ingress(route)]
+        } else if route.word == "VirtualService" {
+            let gateways = route.at.list("spec.gateways").filter_map(At::text).filter(|name| *name != "mesh");
+            let carrier = |reference: &str| {
+                let (namespace, name) = reference.split_once('/').unwrap_or((route.namespace, reference));
+                self.routers
+                    .of_istio(self.lookup.get("Gateway", namespace, name))
+                    .map_or(Carrier::Unknown, Carrier::Router)
+            };
+            gateways.map(carrier).collect()
+        } else {
+            let parents = route.at.list("spec.parentRefs").filter(|parent| parent.text_at("kind") != Some("Service"));
+            parents.map(|parent| self.of_gateway(parent, route.namespace)).collect()
+        }
+    }
+
+    fn of_ingress(&self, ingress: &Object<'a>) -> Carrier {
+        let named = ingress.at.text_at("spec.ingressClassName").or(ingress.annotation("kubernetes.io/ingress.class"));
+        let class = match named {
+            Some(name) => self.lookup.global("IngressClass", name),
+            None => self.lookup.default_class("IngressClass", &[DEFAULT_INGRESS_CLASS]),
+        };
+        let name = named.or(class.map(|class| class.name));
+        let controller = class.and_then(|class| class.at.text_at("spec.controller"));
+        let is_annotated = |prefix: &str| {
+            ingress.at.get("metadata.annotations").into_iter().flat_map(At::entries).any(|it| it.0.starts_with(prefix))
+        };
+        let auto_mode = self.cloud == Some(Cloud::AwsAutoMode);
+        match (controller, name) {
+            (Some("eks.amazonaws.com/alb"), _) => Carrier::Alb { auto_mode: true },
+            (Some("ingress.k8s.aws/alb"), _) => Carrier::Alb { auto_mode: false },
+            (None, Some("alb")) => Carrier::Alb { auto_mode },
+            (None, None) if is_annotated("alb.ingress.kubernetes.io/") => Carrier::Alb { auto_mode },
+            // Source: kubernetes/ingress-gce `pkg/utils/utils.go`, `IsGCEIngress`.
+            (None, Some("gce" | "gce-internal" | "gce-regional-external")) => Carrier::GoogleHttp,
+            (None, None) if self.cloud == Some(Cloud::Google) || is_annotated("networking.gke.io/") => {
+                Carrier::GoogleHttp
+            }
+            // Application Gateway sends requests straight to pods, past any ingress controller.
+            (_, Some("azure-application-gateway" | "azure/application-gateway")) => Carrier::Unknown,
+            _ => {
+                let names: Vec<&str> = name.into_iter().chain(controller).collect();
+                self.routers.of_ingress(&names).map_or(Carrier::Unknown, Carrier::Router)
+            }
+        }
+    }
+
+    fn of_gateway(&self, parent: At<'a>, namespace: &str) -> Carrier {
+        let names = self.gateway(parent, namespace).map(|gateway| self.class_names(&gateway)).unwrap_or_default();
+        if names.iter().any(|class| class.starts_with("gke-l7-")) {
+            return Carrier::GoogleHttp;
+        }
+        let name = parent.text_at("name").unwrap_or_default();
+        self.routers.of_gateway(name, &names).map_or(Carrier::Unknown, Carrier::Router)
+    }
+
+    fn gateway(&self, parent: At<'a>, namespace: &str) -> Option<Object<'a>> {
+        self.lookup.get("Gateway", parent.text_at("namespace").unwrap_or(namespace), parent.text_at("name")?)
+    }
+
+    /// The names of a Gateway's class and of that class's controller, as far as they are known.
+    fn class_names(&self, gateway: &Object<'a>) -> Vec<&'a str> {
+        let class = gateway.at.text_at("spec.gatewayClassName");
+        let controller = class.and_then(|it| self.lookup.global("GatewayClass", it)?.at.text_at("spec.controllerName"));
+        class.into_iter().chain(controller).collect()
+    }
+
+    /// The Gateways of a route whose proxies run in the cluster but are not among the workloads.
+    fn gateways_without_proxies(&self, route: &Object<'a>) -> Vec<Object<'a>> {
+        let is_unknown = |parent: &At<'a>| {
+            parent.text_at("kind") != Some("Service")
+                && matches!(self.of_gateway(*parent, route.namespace), Carrier::Unknown)
+        };
+        let is_managed = |name: &&str| MANAGED_GATEWAYS.iter().any(|part| name.contains(part));
+        let gateways =
+            route.at.list("spec.parentRefs").filter(is_unknown).filter_map(|it| self.gateway(it, route.namespace));
+        gateways.filter(|gateway| !self.class_names(gateway).iter().any(is_managed)).collect()
+    }
+}
+
+fn missing_proxies(gateway: &Object<'_>) -> Gap {
+    let message = format!(
+        "the proxy pods of {} were not found in the input, so requests lost while they move are not simulated",
+        gateway.title()
+    );
+    let fix = "read the cluster with --context NAME, which includes the proxies that the gateway controller creates";
+    Gap::of(Topic::Gateway, gateway, message, fix)
+}
+
+/// Collects the namespace and name of each Service that a route refers to: `backend.service.name`,
+/// `backend.serviceName`, `backendRefs[]`, `destination.host` and `to.name`.
+fn collect_backends<'a>(at: At<'a>, namespace: &'a str, backends: &mut BTreeSet<(&'a str, &'a str)>) {
+    for (key, value) in at.entries() {
+        let reference = |at: At<'a>| Some((at.text_at("namespace").unwrap_or(namespace), at.text_at("name")?));
+        match key {
+            // This port name makes a backend stand for an action of the AWS Load Balancer Controller.
+            _ if [value.text_at("port.name"), at.text_at("servicePort")].contains(&Some("use-annotation")) => {}
+            "serviceName" => backends.extend(value.text().map(|name| (namespace, name))),
+            "service" | "to" => backends.extend(reference(value)),
+            "backendRefs" => backends.extend(value.items().filter_map(reference)),
+            "destination" => backends.extend(value.text_at("host").and_then(|host| {
+                let mut labels = host.split('.');
+                labels.next().map(|name| (labels.next().unwrap_or(namespace), name))
+            })),
+            _ => collect_backends(value, namespace, backends),
+        }
+    }
+    at.items().for_each(|item| collect_backends(item, namespace, backends));
+}
