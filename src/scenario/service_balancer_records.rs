@@ -12,7 +12,7 @@ use crate::config::{Kind, Setting};
 pub(super) static SERVICE_BALANCERS: Presets = Presets {
     about: "The cloud load balancer of a Service of type LoadBalancer, or of an Ingress that the cloud provider \
          implements.",
-    all: &[&ELB, &NLB, &NLB_IP, &ALB, &ALB_IP, &GOOGLE, &GOOGLE_LOCAL, &GOOGLE_HTTP, &AZURE],
+    all: &[&ELB, &NLB, &NLB_LOCAL, &NLB_IP, &ALB, &ALB_IP, &GOOGLE, &GOOGLE_LOCAL, &GOOGLE_HTTP, &AZURE, &GENERIC],
     source: "kubernetes cloud-provider aws.go: a Classic ELB unless an annotation selects another type",
 };
 
@@ -117,9 +117,9 @@ const fn checks(source: &'static str, own: &Checks) -> [Setting; 4] {
         period("timeout", own.timeout, "Time after which an unanswered health check counts as failed.", source),
         count(
             ("unhealthy_threshold", "failures"),
-            (1, 100),
+            (0, 100),
             own.unhealthy,
-            "Consecutive failed health checks before a target is marked unhealthy.",
+            "Consecutive failed health checks before a target is marked unhealthy; 0 disables health checks.",
             source,
         ),
         count(
@@ -226,6 +226,18 @@ static NLB: Section = Section {
     ),
     optionals: &[],
 };
+static NLB_LOCAL: Section = Section {
+    entry: &table(
+        "nlb-local",
+        "An AWS Network Load Balancer (NLB) for a Service with `externalTrafficPolicy: Local`, which has more frequent \
+         health checks.",
+        &NLB_LOCAL_SETTINGS,
+        &[NLB_LOCAL_CHECKS, NLB_LAG],
+    ),
+    optionals: &[],
+};
+const NLB_LOCAL_CHECKS: &str =
+    "kubernetes/cloud-provider-aws pkg/providers/v1/aws.go, buildNLBHealthCheckConfiguration";
 static NLB_IP: Section = Section {
     entry: &table(
         "nlb-ip",
@@ -240,10 +252,10 @@ const AWS_SERVICE: &str = "kubernetes-sigs/aws-load-balancer-controller pkg/serv
 const NLB_LAG: &str = "aws/containers-roadmap issue 470 and kubernetes-sigs/aws-load-balancer-controller issue 1834";
 const NLB_LEAVING: &str = "AWS Network Load Balancers user guide, target group attributes: by default, connections to \
     a deregistered target stay open and connections to an unhealthy target are terminated";
-const fn nlb(source: &'static str, checks: Checks, to_pods: &'static str) -> [Setting; 17] {
+const fn nlb(source: &'static str, policy: &'static str, checks: Checks, to_pods: &'static str) -> [Setting; 17] {
     service(&Service {
         source,
-        policy: "\"Cluster\"",
+        policy,
         checks,
         lags: Lags {
             source: NLB_LAG,
@@ -263,10 +275,24 @@ const fn nlb(source: &'static str, checks: Checks, to_pods: &'static str) -> [Se
         readiness_gate: NO_GATE,
     })
 }
-static NLB_SETTINGS: [Setting; 17] =
-    nlb(INTREE, Checks { interval: "\"30s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" }, "false");
-static NLB_IP_SETTINGS: [Setting; 17] =
-    nlb(AWS_SERVICE, Checks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" }, "true");
+static NLB_SETTINGS: [Setting; 17] = nlb(
+    INTREE,
+    "\"Cluster\"",
+    Checks { interval: "\"30s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" },
+    "false",
+);
+static NLB_LOCAL_SETTINGS: [Setting; 17] = nlb(
+    NLB_LOCAL_CHECKS,
+    "\"Local\"",
+    Checks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "2", healthy: "2" },
+    "false",
+);
+static NLB_IP_SETTINGS: [Setting; 17] = nlb(
+    AWS_SERVICE,
+    "\"Cluster\"",
+    Checks { interval: "\"10s\"", timeout: "\"10s\"", unhealthy: "3", healthy: "3" },
+    "true",
+);
 
 static ALB: Section = Section {
     entry: &table(
@@ -463,5 +489,34 @@ static AZURE_SETTINGS: [Setting; 17] = service(&Service {
         "Azure Load Balancer documentation, health probes: when all probes fail, no new flows are forwarded",
     ),
     leaving: Leaving { deregistered: ("\"keep\"", AZURE_FLOWS), draining: "\"0s\"", down: ("\"keep\"", AZURE_FLOWS) },
+    readiness_gate: NO_GATE,
+});
+
+static GENERIC: Section = Section {
+    entry: &table(
+        "generic",
+        "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \
+         endpoints, and neither causes failures nor hides those of the pods.",
+        &GENERIC_SETTINGS,
+        &[NEUTRAL],
+    ),
+    optionals: &[],
+};
+const NEUTRAL: &str = "rollproof's choice: an unknown load balancer must not decide the verdict";
+static GENERIC_SETTINGS: [Setting; 17] = service(&Service {
+    source: NEUTRAL,
+    policy: "\"Cluster\"",
+    checks: Checks { interval: "\"10s\"", timeout: "\"5s\"", unhealthy: "0", healthy: "1" },
+    lags: Lags {
+        source: estimate!("about as fast as kube-proxy follows an EndpointSlice"),
+        propagation: "\"0s\"",
+        deregistration: "\"500ms\"",
+        registration: "\"0s\"",
+    },
+    to_pods: "true",
+    per_request: "false",
+    retry: Retry { tries_source: NEUTRAL, ..NLB_RETRY },
+    fail_open: ("false", NEUTRAL),
+    leaving: Leaving { deregistered: ("\"keep\"", NEUTRAL), draining: "\"0s\"", down: ("\"keep\"", NEUTRAL) },
     readiness_gate: NO_GATE,
 });

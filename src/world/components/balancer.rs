@@ -60,8 +60,10 @@ struct Backend {
     phase: Time,
     /// The service controller wants it.
     wanted: bool,
-    /// Its registration takes until then, whatever checks find before.
+    /// When its registration completes. It gets no connections before then, whatever its health.
     registered: Time,
+    /// Whether it is wanted and its registration has completed.
+    is_registered: bool,
     /// A check would pass.
     passes: bool,
     /// New connections go to it.
@@ -75,17 +77,20 @@ struct Backend {
 #[derive(Clone, Debug, Default)]
 struct Balancer {
     backends: Vec<Backend>,
-    /// With no target in use, new connections go to all that are wanted.
+    /// Whether new connections go to all registered targets while none is healthy.
     fail_open: bool,
 }
 
 impl Balancer {
+    /// Failing open ignores health, but not registration. Source: AWS Network Load Balancers user guide, health checks.
     fn used(&self) -> Vec<Target> {
-        let all = |takes: fn(&&Backend) -> bool| -> Vec<Target> {
-            self.backends.iter().filter(takes).map(|backend| backend.target).collect()
-        };
-        let used = all(|backend| backend.used);
-        if used.is_empty() && self.fail_open { all(|backend| backend.wanted) } else { used }
+        let is_open = self.is_failing_open();
+        let used = self.backends.iter().filter(|backend| if is_open { backend.is_registered } else { backend.used });
+        used.map(|backend| backend.target).collect()
+    }
+
+    fn is_failing_open(&self) -> bool {
+        self.fail_open && !self.backends.iter().any(|backend| backend.used)
     }
 }
 
@@ -141,7 +146,8 @@ impl Balancers {
             let (Some(spec), Some(wanted)) = (&ctx.spec.apps[app].balancer, self.wanted(app, ctx)) else { continue };
             let stands = |(target, name)| {
                 let passes = passes(target, app, spec, ctx);
-                Backend { wanted: true, passes, used: passes, becomes: passes, ..new_backend(target, name, app, ctx) }
+                let new = new_backend(target, name, app, ctx);
+                Backend { wanted: true, is_registered: true, passes, used: passes, becomes: passes, ..new }
             };
             let backends = wanted.into_iter().map(stands).collect();
             self.apps[app] = Some(Balancer { backends, fail_open: spec.fail_open });
@@ -194,6 +200,7 @@ impl Balancers {
                 }
             }
             BalancerEvent::Settles { app, target, generation } => {
+                self.complete_registration(app, target, ctx);
                 if self.backend(app, target).is_some_and(|backend| backend.generation == generation) {
                     self.settles(app, target, ctx);
                 }
@@ -209,6 +216,18 @@ impl Balancers {
 
     fn backend(&mut self, app: AppId, target: u32) -> Option<&mut Backend> {
         self.apps[app].as_mut()?.backends.get_mut(target as usize)
+    }
+
+    /// Marks a target as registered once that is due, even if a health check has superseded the event that says so.
+    fn complete_registration(&mut self, app: AppId, target: u32, ctx: &mut Ctx<'_>) {
+        let Some(balancer) = &mut self.apps[app] else { return };
+        let Some(backend) = balancer.backends.get_mut(target as usize) else { return };
+        if backend.wanted && !backend.is_registered && backend.registered <= ctx.now {
+            backend.is_registered = true;
+            if balancer.is_failing_open() {
+                ctx.notify(Notice::TargetsChanged(app));
+            }
+        }
     }
 
     /// What was found of a target, or asked of it, has taken effect.
@@ -276,6 +295,7 @@ impl Balancers {
         let passes = passes(balancer.backends[index].target, app, spec, ctx);
         let backend = &mut balancer.backends[index];
         backend.wanted = wanted;
+        backend.is_registered = false;
         backend.passes = passes;
         backend.becomes = wanted && passes;
         backend.generation += 1;
@@ -289,7 +309,7 @@ impl Balancers {
         if wanted && spec.readiness_gate {
             ctx.after(HEALTH_ASKED, Event::Balancer(BalancerEvent::AsksHealth { app, target: index as u32 }));
         }
-        if balancer.fail_open && !balancer.backends.iter().any(|backend| backend.used) {
+        if balancer.is_failing_open() {
             ctx.notify(Notice::TargetsChanged(app));
         }
     }
@@ -381,13 +401,25 @@ fn new_backend(target: Target, name: Name, app: AppId, ctx: &Ctx<'_>) -> Backend
     let interval = ctx.spec.apps[app].balancer.as_ref().map_or(NODE_SYNC, |spec| spec.interval);
     let phase = Time::ZERO + ctx.draw(Purpose::Phase, name, 1).span_below(interval);
     let (registered, generation) = (Time::ZERO, 0);
-    Backend { target, name, phase, wanted: false, registered, passes: false, used: false, becomes: false, generation }
+    Backend {
+        target,
+        name,
+        phase,
+        wanted: false,
+        registered,
+        is_registered: false,
+        passes: false,
+        used: false,
+        becomes: false,
+        generation,
+    }
 }
 
-/// Whether a check of this target passes: a connection to the node port is answered; under the Local policy the node
-/// has an endpoint of its own.
+/// Whether a health check of this target passes. A node passes if its node port answers and, under the Local policy, it
+/// has an endpoint of its own. Every target passes if health checks are disabled.
 fn passes(target: Target, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> bool {
     match target {
+        Target::Pod(_) | Target::Node(_) if spec.unhealthy == 0 => true,
         Target::Pod(pod) => {
             let node = ctx.store.pods().now(pod).node;
             node.is_some_and(|node| ctx.net.reaches(node)) && ctx.serving.answers(pod)
@@ -528,6 +560,16 @@ mod tests {
             assert_eq!(scene.used_from(NodeId(9)), None);
             assert_eq!(scene.balancers.used(APP).len(), left, "fail open: {fail_open}");
         }
+    }
+
+    #[test]
+    fn a_balancer_that_fails_open_uses_an_unhealthy_target_only_once_it_is_registered() {
+        let mut scene = Scene::failing(ExternalPolicy::Local, 1, true);
+        scene.apply(&Change::Endpoints { app: APP, pods: vec![(PodId(0), Endpoint::Absent)] });
+        scene.program(NodeId(0));
+        let node = scene.add_node();
+        scene.balancers.step(BalancerEvent::SyncsNodes, &mut scene.fake.ctx());
+        assert_eq!(scene.used_from(node), Some(60.0));
     }
 
     #[test]

@@ -118,7 +118,7 @@ pub struct ServiceBalancerSpec {
     pub interval: Span,
     /// A check without an answer fails after this long.
     pub timeout: Span,
-    /// Failures in a row that mark a target down.
+    /// Consecutive failed health checks that mark a target unhealthy. Zero disables health checks.
     pub unhealthy: u32,
     /// Successes in a row that mark it up.
     pub healthy: u32,
