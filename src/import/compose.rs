@@ -1,8 +1,9 @@
 //! Objects to the tables of a scenario: the cluster, its pools, its apps and who upgrades it.
 
+use super::apps::lookup::Lookup;
 use super::apps::{
-    App, Shape, affinity, balancers, budgets, calls, entries, live, mesh, operated, placement, pod, quotas, rollout,
-    scaling, services, unsaid, volumes, webhooks, workloads,
+    App, Shape, affinity, budgets, clouds, entries, live, mesh, operated, placement, pod, probes, quotas, rollout,
+    scaling, services, termination, unsaid, volumes, webhooks, workloads,
 };
 use super::inventory::Inventory;
 use super::machines::{self, Cluster, Pool};
@@ -31,23 +32,24 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     let mut lost = std::mem::take(&mut cluster.lost);
     let operated = operated::operated(objects, &apps);
     add(&mut apps, operated);
+    let lookup = Lookup::new(objects);
     for app in &mut apps {
         head(app);
-        pod::rows(app, objects);
+        pod::rows(app, objects, &lookup);
         mesh::rows(app, objects, cluster.version.as_ref().map(|version| version.value));
         rollout::rows(app);
-        volumes::rows(app, objects);
+        volumes::rows(app, &lookup);
         unsaid::rows(app);
     }
-    let services = services::services(objects, &apps);
+    let services = services::services(objects, &mut apps, &lookup);
     scaling::rows(&mut apps, &services, objects, &mut lost);
-    let calls = calls::calls(&apps, &services, objects);
     unsaid::services(&mut apps, &services);
-    entries::missing(objects, &services, &mut lost);
-    let needs_clients = entries::rows(&mut apps, &services, objects, &calls);
-    let upgrades = plan.strategy.or(cluster.strategy.as_ref().map(|strategy| strategy.name.value));
-    balancers::of_cloud(&mut apps, objects, upgrades);
     let budgets = budgets::rows(&mut apps, objects, &mut lost);
+    let context = entries::Context { objects, lookup: &lookup, cloud: clouds::detect(&lookup, plan.strategy) };
+    let needs_clients = entries::rows(&mut apps, &services, &context, &mut lost);
+    apps.iter_mut().for_each(probes::rows);
+    let context = termination::Context { lookup: &lookup, version: plan::from(&cluster, plan).value, place };
+    messages.extend(termination::rows(&mut apps, &services, &context));
     let webhooks = webhooks::tables(objects, &apps, &services, &mut lost);
     let runs_on_masters = cluster.masters.as_ref().is_some_and(|masters| masters.schedulable.is_some());
     room::fill(&mut cluster.pools, &apps, runs_on_masters);
@@ -57,7 +59,6 @@ pub(super) fn compose(objects: &[Object<'_>], plan: &Plan<'_>, place: &dyn Fn(At
     for app in &mut apps {
         placement::rows(app, &inventory);
         live::rows(app, &inventory, quotas.iter().any(|(namespace, _)| *namespace == app.object.namespace));
-        manners(app);
         replicas(app);
     }
     if !apps.is_empty() && !apps.iter().any(|app| app.table.rows.iter().any(|row| row.key.starts_with("traffic."))) {
@@ -140,28 +141,6 @@ fn replicas(app: &mut App<'_>) {
     let (after, mut table) = (usize::from(app.table.has("kind")), Table::new(""));
     table.known("replicas", &app.replicas);
     app.table.rows.splice(after..after, table.rows);
-}
-
-/// What a process does at SIGTERM decides most, and stands in no file: some images are known for it. Sources: the
-/// Dockerfiles of the official images, whose STOPSIGNAL asks for a graceful end.
-fn manners(app: &mut App<'_>) {
-    const GRACEFUL: [&str; 5] = ["nginx", "httpd", "haproxy", "caddy", "traefik"];
-    let has_users = app.table.rows.iter().any(|row| row.key.starts_with("traffic.") || row.key == "router");
-    if !has_users {
-        return;
-    }
-    let image = app.containers().filter_map(|container| container.text_at("image")).next().unwrap_or_default();
-    let name = image.split('@').next().unwrap_or_default().rsplit('/').next().unwrap_or_default();
-    let name = name.split(':').next().unwrap_or_default();
-    if app.table.has("router") || GRACEFUL.contains(&name) {
-        app.table.guessed("on_sigterm", "\"close-idle\"", "this server is known to shut down gracefully");
-    } else {
-        app.table.guessed(
-            "on_sigterm",
-            "\"exit\"",
-            "manifests do not specify SIGTERM handling; set \"drain\" if the process finishes in-flight requests",
-        );
-    }
 }
 
 fn whole(cluster: &Cluster, plan: &Plan<'_>, inventory: &Inventory, lost: Vec<Lost>) -> Table {

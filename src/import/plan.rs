@@ -41,7 +41,7 @@ pub(super) fn head(cluster: &Cluster) -> Table {
 }
 
 /// The version that the upgrade begins at.
-fn from(cluster: &Cluster, plan: &Plan<'_>) -> Known<Version> {
+pub(super) fn from(cluster: &Cluster, plan: &Plan<'_>) -> Known<Version> {
     match (&cluster.version, plan.to) {
         (Some(known), _) => known.clone(),
         (None, Some(to)) if to.minor > 0 => Known::guessed(

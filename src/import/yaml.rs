@@ -20,16 +20,8 @@ pub const MAX_DOCUMENTS: usize = 500_000;
 
 /// Keys whose tables hold nothing that an upgrade turns on: bookkeeping of the API server, and the contents of
 /// ConfigMaps, Secrets and definitions of custom resources.
-const SKIPPED: [&str; 8] = [
-    "managedFields",
-    "binaryData",
-    "stringData",
-    "openAPIV3Schema",
-    "images",
-    "containerStatuses",
-    "initContainerStatuses",
-    "volumesAttached",
-];
+const SKIPPED: [&str; 6] =
+    ["managedFields", "binaryData", "stringData", "openAPIV3Schema", "images", "volumesAttached"];
 
 /// Longest text that is kept, in bytes: a script in a hook is shorter, a dashboard is not.
 const KEPT_TEXT: usize = 4096;

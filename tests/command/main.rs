@@ -13,6 +13,7 @@ mod everyday;
 mod formats;
 mod guide;
 mod import;
+mod import_traffic;
 mod labs;
 mod options;
 mod page;

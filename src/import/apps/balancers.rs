@@ -1,70 +1,287 @@
-//! Load balancers of Services: what their annotations ask for, and what each cloud makes without any.
+//! External load balancers: the preset that a Service or route asks for, and the settings that override the preset.
+//!
+//! A load balancer that the input does not identify gets the `generic` preset, which adds no failure of its own.
 
 use super::App;
+use super::clouds::Cloud;
+use super::lookup::Lookup;
 use super::services::Service;
-use crate::import::node::At;
+use crate::import::node::{At, Spot};
 use crate::import::objects::Object;
-use crate::import::sheet::Origin;
+use crate::import::sheet::{Known, Origin, Table, quoted, seconds};
 
-/// A load balancer of the Service's own.
-pub(super) fn of_service(app: &mut App<'_>, service: &Service<'_>) {
-    if app.table.has("service") {
-        return;
-    }
-    let at = service.object.at;
-    let kind = at.get("spec.type").unwrap_or(at);
-    match service.door() {
-        "NodePort" => app.table.guessed(
-            "service",
-            "\"LoadBalancer\"",
-            "an external load balancer forwards to this NodePort Service",
-        ),
-        _ => app.table.taken("service", "\"LoadBalancer\"", kind.spot()),
-    }
-    if let Some((preset, annotations)) = asked(service) {
-        app.table.row("load_balancer.preset", preset, Origin::Taken(annotations.spot()));
-    }
-    if let Some(policy) = at.get("spec.externalTrafficPolicy").filter(|at| at.text() == Some("Local")) {
-        app.table.taken("load_balancer.external_traffic_policy", "\"Local\"", policy.spot());
-    }
-}
-
-/// The preset that a Service asks for, and where. Sources: kubernetes cloud-provider-aws and
-/// aws-load-balancer-controller, annotations of Services.
-fn asked<'a>(service: &Service<'a>) -> Option<(&'static str, At<'a>)> {
-    let annotation =
-        |end: &str| service.object.annotation(&format!("service.beta.kubernetes.io/aws-load-balancer-{end}"));
-    let at = service.object.at;
-    let to_pods = annotation("nlb-target-type") == Some("ip") || annotation("type") == Some("nlb-ip");
-    let is_nlb = matches!(annotation("type"), Some("external" | "nlb-ip" | "nlb"))
-        || at.text_at("spec.loadBalancerClass") == Some("service.k8s.aws/nlb");
-    let preset = if to_pods { "\"nlb-ip\"" } else { "\"nlb\"" };
-    is_nlb.then(|| (preset, at.get("metadata.annotations").unwrap_or(at)))
-}
-
-/// The clouds whose balancers have presets: how nodes name them, who upgrades there, the preset, the reason.
-const CLOUDS: [(&str, &str, &str, &str); 3] = [
-    ("gce://", "gke-", "\"google\"", "default load balancer for a Service on Google Cloud"),
-    ("azure://", "aks-", "\"azure\"", "default load balancer for a Service on Azure"),
-    ("aws://", "eks-", "\"elb-classic\"", "default load balancer for a Service on AWS without annotations"),
+const AWS: &str = "service.beta.kubernetes.io/aws-load-balancer-";
+const AZURE: &str = "service.beta.kubernetes.io/azure-load-balancer-";
+const ALB: &str = "alb.ingress.kubernetes.io/";
+/// Prefixes of the Service annotations that only one cloud understands.
+const ANNOTATIONS: [(&str, Cloud); 5] = [
+    (AWS, Cloud::Aws),
+    (AZURE, Cloud::Azure),
+    ("networking.gke.io/load-balancer-type", Cloud::Google),
+    ("cloud.google.com/load-balancer-type", Cloud::Google),
+    ("cloud.google.com/l4-rbs", Cloud::Google),
 ];
+/// Namespace labels that make the AWS Load Balancer Controller and EKS Auto Mode inject readiness gates.
+/// Source of the first: aws-load-balancer-controller `docs/deploy/pod_readiness_gate.md`.
+const GATE_LABELS: [&str; 2] =
+    ["elbv2.k8s.aws/pod-readiness-gate-inject", "eks.amazonaws.com/pod-readiness-gate-inject"];
+/// The draining timeout of a Classic ELB that enables draining without setting one, in seconds; AWS's default.
+const ELB_DRAINING: u64 = 300;
 
-/// Gives each balancer that nobody asked for by name the preset of its cloud.
-pub(in crate::import) fn of_cloud(apps: &mut [App<'_>], objects: &[Object<'_>], strategy: Option<&str>) {
-    let machine = objects.iter().find_map(|object| object.at.text_at("spec.providerID"));
-    let cloud = CLOUDS.iter().find(|(scheme, tool, ..)| match machine {
-        Some(id) => id.starts_with(scheme),
-        None => strategy.is_some_and(|name| name.starts_with(tool)),
-    });
-    let (preset, reason) = cloud.map_or(
-        ("\"elb-classic\"", "AWS Classic ELB (no supported cloud provider detected in the input)"),
-        |cloud| {
-            let (_, _, preset, reason) = *cloud;
-            (preset, reason)
-        },
-    );
-    for app in apps.iter_mut().filter(|app| app.table.has("service") && !app.table.has("load_balancer.preset")) {
-        let local = preset == "\"google\"" && app.table.has("load_balancer.external_traffic_policy");
-        app.table.guessed("load_balancer.preset", if local { "\"google-local\"" } else { preset }, reason);
+/// The health check keys of `load_balancer`. The tables below name each one's source, in this order.
+const CHECK_KEYS: [&str; 4] = ["interval", "timeout", "unhealthy_threshold", "healthy_threshold"];
+/// Source: cloud-provider-aws `pkg/providers/v1/aws.go`.
+const AWS_CHECKS: [&str; 4] =
+    ["healthcheck-interval", "healthcheck-timeout", "healthcheck-unhealthy-threshold", "healthcheck-healthy-threshold"];
+/// Source: aws-load-balancer-controller `docs/guide/ingress/annotations.md`.
+const ALB_CHECKS: [&str; 4] = [
+    "healthcheck-interval-seconds",
+    "healthcheck-timeout-seconds",
+    "unhealthy-threshold-count",
+    "healthy-threshold-count",
+];
+/// Fields of a BackendConfig's `healthCheck`.
+const GOOGLE_CHECKS: [&str; 4] = ["checkIntervalSec", "timeoutSec", "unhealthyThreshold", "healthyThreshold"];
+
+/// What a load balancer sends requests to, from the least to the most demanding for a terminating pod.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Targets {
+    Unknown,
+    Nodes,
+    Pods,
+}
+
+/// A load balancer in front of a workload.
+#[derive(Clone, Debug)]
+pub(super) struct Balancer {
+    preset: &'static str,
+    targets: Targets,
+    /// The object that asks for it.
+    spot: Spot,
+    /// Its rows of the workload's table.
+    table: Table,
+}
+
+impl Balancer {
+    fn new(preset: &'static str, targets: Targets, origin: Origin, spot: Spot) -> Balancer {
+        let mut table = Table::default();
+        let service = if targets == Targets::Unknown { origin.clone() } else { Origin::Taken(spot) };
+        table.row("service", quoted("LoadBalancer"), service);
+        table.row("load_balancer.preset", quoted(preset), origin);
+        Balancer { preset, targets, spot, table }
     }
+
+    /// A load balancer of an unknown kind, which is assumed for `reason`.
+    pub(super) fn generic(reason: &str, spot: Spot) -> Balancer {
+        Balancer::new("generic", Targets::Unknown, Origin::guess(reason), spot)
+    }
+
+    /// The load balancer of a Service of type LoadBalancer or NodePort.
+    pub(super) fn of_service(service: &Service<'_>, cloud: Option<&Known<Cloud>>) -> Balancer {
+        let object = &service.object;
+        let spot = object.at.get("spec.type").unwrap_or(object.at).spot();
+        let is_local = local_policy(service).is_some();
+        let mut balancer = match cloud_of(object, cloud) {
+            _ if service.kind() == "NodePort" => {
+                Balancer::generic("external clients reach this NodePort Service through a load balancer", spot)
+            }
+            None => Balancer::generic("the input does not show which load balancer implements this Service", spot),
+            Some(cloud @ Known { value: Cloud::Aws | Cloud::AwsAutoMode, .. }) => Balancer::aws(service, cloud, spot),
+            Some(Known { value: Cloud::Google, origin }) => {
+                Balancer::new(if is_local { "google-local" } else { "google" }, Targets::Nodes, origin, spot)
+            }
+            Some(Known { value: Cloud::Azure, origin }) => {
+                let mut balancer = Balancer::new("azure", Targets::Nodes, origin, spot);
+                let probes = annotation(object, AZURE, "health-probe-num-of-probe");
+                balancer.checks([annotation(object, AZURE, "health-probe-interval"), None, probes, probes]);
+                balancer
+            }
+        };
+        balancer.policy(service);
+        balancer
+    }
+
+    /// Sources: cloud-provider-aws `pkg/providers/v1/aws.go`; aws-load-balancer-controller `pkg/service`.
+    fn aws(service: &Service<'_>, cloud: Known<Cloud>, spot: Spot) -> Balancer {
+        let find = |name: &str| annotation(&service.object, AWS, name);
+        let (class, kind) = (service.object.at.get("spec.loadBalancerClass"), find("type"));
+        let kind_text = kind.and_then(At::text);
+        let auto_mode = cloud.value == Cloud::AwsAutoMode;
+        let by_controller = auto_mode || class.is_some() || matches!(kind_text, Some("external" | "nlb-ip"));
+        let to_pods = kind_text == Some("nlb-ip")
+            || by_controller && find("nlb-target-type").map_or(auto_mode, |it| it.text() == Some("ip"));
+        let (preset, targets) = match by_controller || kind_text == Some("nlb") {
+            true if to_pods => ("nlb-ip", Targets::Pods),
+            true if local_policy(service).is_some() => ("nlb-local", Targets::Nodes),
+            true => ("nlb", Targets::Nodes),
+            false => ("elb-classic", Targets::Nodes),
+        };
+        let origin = class.or(kind).map_or(cloud.origin, |at| Origin::Taken(at.spot()));
+        let mut balancer = Balancer::new(preset, targets, origin, spot);
+        // The presets with nodes as targets have the health checks of the cloud provider, not of the controller.
+        match preset {
+            "nlb" if by_controller => balancer.set("interval", seconds(10), spot),
+            "nlb-local" if by_controller => balancer.set("timeout", seconds(6), spot),
+            _ => {}
+        }
+        balancer.checks(AWS_CHECKS.map(find));
+        if preset != "elb-classic" {
+            balancer.target_group(find("target-group-attributes"));
+        } else if let Some(enabled) = find("connection-draining-enabled").filter(|at| at.flag() == Some(true)) {
+            balancer.set("draining", seconds(ELB_DRAINING), enabled.spot());
+            balancer.set("on_down", quoted("keep"), enabled.spot());
+            balancer.draining(find("connection-draining-timeout"));
+        }
+        balancer
+    }
+
+    /// The ALB of an Ingress. An annotation on the backend Service overrides the same one on the Ingress.
+    pub(super) fn alb(ingress: &Object<'_>, backend: &Service<'_>, auto_mode: bool) -> Balancer {
+        let find = |name: &str| annotation(&backend.object, ALB, name).or_else(|| annotation(ingress, ALB, name));
+        let target_type = find("target-type");
+        // A ClusterIP Service has no node port, so it can only work if the controller defaults to pod targets.
+        let to_pods = target_type.map_or(auto_mode || backend.kind() == "ClusterIP", |at| at.text() == Some("ip"));
+        let (preset, targets) = if to_pods { ("alb-ip", Targets::Pods) } else { ("alb", Targets::Nodes) };
+        let origin = Origin::Taken(target_type.unwrap_or(ingress.at).spot());
+        let mut balancer = Balancer::new(preset, targets, origin, ingress.at.spot());
+        balancer.checks(ALB_CHECKS.map(find));
+        balancer.target_group(find("target-group-attributes"));
+        balancer.policy(backend);
+        balancer
+    }
+
+    /// The Application Load Balancer of a GKE Ingress or Gateway.
+    pub(super) fn google_http(route: &Object<'_>, backend: &Service<'_>, lookup: &Lookup<'_>) -> Balancer {
+        let (spot, service) = (route.at.spot(), &backend.object);
+        let mut balancer = Balancer::new("google-http", Targets::Pods, Origin::Taken(spot), spot);
+        let config = if route.word == "Ingress" {
+            backend_config(service, lookup).and_then(|config| config.at.key("spec"))
+        } else {
+            let mut policies = lookup.all("GCPBackendPolicy").filter(|policy| policy.namespace == service.namespace);
+            let policy = policies.find(|policy| policy.at.text_at("spec.targetRef.name") == Some(service.name));
+            policy.and_then(|policy| policy.at.get("spec.default"))
+        };
+        balancer.checks(GOOGLE_CHECKS.map(|field| config?.key("healthCheck")?.key(field)));
+        balancer.draining(config.and_then(|config| config.get("connectionDraining.drainingTimeoutSec")));
+        balancer
+    }
+
+    fn set(&mut self, key: &str, value: String, spot: Spot) {
+        let key = format!("load_balancer.{key}");
+        self.table.rows.retain(|row| row.key != key);
+        self.table.taken(&key, value, spot);
+    }
+
+    /// Sets `key` to a whole number within the range that a scenario allows, or reports the value as invalid.
+    fn set_number(&mut self, key: &str, text: Option<&str>, spot: Spot) {
+        let number = text.and_then(|text| text.trim().parse::<u32>().ok()).map(u64::from);
+        let value = match key {
+            "draining" => number.map(seconds),
+            "interval" | "timeout" => number.filter(|count| *count > 0).map(seconds),
+            _ => number.filter(|count| (1..=100).contains(count)).map(|count| count.to_string()),
+        };
+        match value {
+            Some(value) => self.set(key, value, spot),
+            None => self.table.lose(key, "the value is not valid, so the load balancer's default applies", spot),
+        }
+    }
+
+    /// `values` are in the order of [`CHECK_KEYS`].
+    fn checks(&mut self, values: [Option<At<'_>>; 4]) {
+        for (key, at) in CHECK_KEYS.into_iter().zip(values).filter_map(|(key, at)| Some((key, at?))) {
+            self.set_number(key, at.text(), at.spot());
+        }
+    }
+
+    fn draining(&mut self, timeout: Option<At<'_>>) {
+        if let Some(at) = timeout {
+            self.set_number("draining", at.text(), at.spot());
+        }
+    }
+
+    /// Source: aws-load-balancer-controller `docs/guide/service/annotations.md`, `target-group-attributes`.
+    fn target_group(&mut self, attributes: Option<At<'_>>) {
+        let Some((text, spot)) = attributes.and_then(|at| Some((at.text()?, at.spot()))) else { return };
+        for (name, value) in text.split(',').filter_map(|attribute| attribute.split_once('=')) {
+            match (name.trim(), value.trim()) {
+                ("deregistration_delay.timeout_seconds", value) => self.set_number("draining", Some(value), spot),
+                ("deregistration_delay.connection_termination.enabled", "true") => {
+                    self.set("on_deregistered", quoted("cut"), spot);
+                }
+                ("target_health_state.unhealthy.connection_termination.enabled", "false") => {
+                    self.set("on_down", quoted("keep"), spot);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn policy(&mut self, service: &Service<'_>) {
+        if let Some(at) = local_policy(service).filter(|_| self.targets != Targets::Pods) {
+            self.set("external_traffic_policy", quoted("Local"), at.spot());
+        }
+    }
+}
+
+/// Gives a workload the most demanding of its load balancers; a scenario has one for each workload.
+pub(super) fn rows(app: &mut App<'_>, balancers: &[Balancer], lookup: &Lookup<'_>) {
+    let Some(mut chosen) = balancers.iter().min_by_key(|it| std::cmp::Reverse(it.targets)).cloned() else { return };
+    if let Some(at) = readiness_gate(app, lookup).filter(|_| matches!(chosen.preset, "nlb-ip" | "alb-ip")) {
+        chosen.set("readiness_gate", true.to_string(), at.spot());
+    }
+    if let Some(other) = balancers.iter().find(|it| it.targets != Targets::Unknown && it.preset != chosen.preset) {
+        let reason =
+            format!("only the workload's `{}` load balancer is simulated, not its `{}`", chosen.preset, other.preset);
+        app.table.lose("second load balancer", reason, other.spot);
+    }
+    app.table.rows.append(&mut chosen.table.rows);
+    app.table.lost.append(&mut chosen.table.lost);
+}
+
+/// The cloud that implements a Service. A chart may set annotations for several clouds, so the cluster's cloud wins.
+fn cloud_of(service: &Object<'_>, cluster: Option<&Known<Cloud>>) -> Option<Known<Cloud>> {
+    if let Some(class) = service.at.get("spec.loadBalancerClass") {
+        let cloud = match class.text()? {
+            "service.k8s.aws/nlb" => Cloud::Aws,
+            "eks.amazonaws.com/nlb" => Cloud::AwsAutoMode,
+            name if name.starts_with("networking.gke.io/") => Cloud::Google,
+            _ => return None,
+        };
+        return Some(Known::taken(cloud, class.spot()));
+    }
+    let annotated = || {
+        service.at.get("metadata.annotations")?.entries().find_map(|(key, at)| {
+            let (_, cloud) = ANNOTATIONS.iter().find(|(prefix, _)| key.starts_with(prefix))?;
+            Some(Known::taken(*cloud, at.spot()))
+        })
+    };
+    match cluster {
+        Some(Known { origin: Origin::Taken(_), .. }) => cluster.cloned(),
+        Some(_) | None => annotated().or_else(|| cluster.cloned()),
+    }
+}
+
+fn annotation<'a>(object: &Object<'a>, prefix: &str, name: &str) -> Option<At<'a>> {
+    object.at.get("metadata.annotations")?.key(&format!("{prefix}{name}"))
+}
+
+fn local_policy<'a>(service: &Service<'a>) -> Option<At<'a>> {
+    service.object.at.get("spec.externalTrafficPolicy").filter(|at| at.text() == Some("Local"))
+}
+
+/// The BackendConfig that a Service names for all its ports, or else for the first.
+fn backend_config<'a>(service: &Object<'_>, lookup: &Lookup<'a>) -> Option<Object<'a>> {
+    let names = ["cloud.google.com/backend-config", "beta.cloud.google.com/backend-config"];
+    let value: serde_json::Value = serde_json::from_str(names.iter().find_map(|it| service.annotation(it))?).ok()?;
+    let name = value.get("default").or_else(|| value.get("ports")?.as_object()?.values().next())?;
+    lookup.get("BackendConfig", service.namespace, name.as_str()?)
+}
+
+/// The namespace label or pod field that gives the workload's pods an AWS readiness gate.
+fn readiness_gate<'a>(app: &App<'a>, lookup: &Lookup<'a>) -> Option<At<'a>> {
+    let labels = lookup.global("Namespace", app.object.namespace).and_then(|it| it.at.get("metadata.labels"));
+    let label = GATE_LABELS.iter().find_map(|name| labels?.key(name).filter(|at| at.text() == Some("enabled")));
+    let specs = app.pods.iter().filter_map(|pod| pod.at.key("spec")).chain([app.pod]);
+    let is_aws = |gate: &At<'_>| gate.text_at("conditionType").is_some_and(|it| it.starts_with("target-health."));
+    label.or_else(|| specs.flat_map(|spec| spec.list("readinessGates")).find(is_aws))
 }

@@ -1,58 +1,49 @@
-//! Calls between apps: where a container is told the address of another Service. What it is told is read and never
-//! written anywhere.
+//! Calls between workloads, found where a container is configured with the address of a Service. The configured values
+//! are never written to any output.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-use super::App;
+use super::lookup::Lookup;
 use super::services::Service;
-use crate::import::kinds::Kind;
-use crate::import::node::{At, Spot};
-use crate::import::objects::Object;
+use super::{App, live, roles};
+use crate::import::node::At;
 
-/// Which app calls which, and where that shows; by caller, then by who is called.
-pub(in crate::import) fn calls(
-    apps: &[App<'_>],
-    services: &[Service<'_>],
-    objects: &[Object<'_>],
-) -> BTreeMap<(usize, usize), Spot> {
-    let mut found = BTreeMap::new();
-    for (caller, app) in apps.iter().enumerate() {
-        for (name, text, spot) in told(app, objects) {
+/// The indexes of each calling workload and the workload that it calls.
+pub(super) fn calls(apps: &[App<'_>], services: &[Service<'_>], lookup: &Lookup<'_>) -> BTreeSet<(usize, usize)> {
+    let mut found = BTreeSet::new();
+    for (caller, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
+        for (name, text) in configuration(app, lookup) {
             for service in services.iter().filter(|service| names(name, text, app.object.namespace, service)) {
-                for called in service.apps.iter().filter(|called| **called != caller) {
-                    found.entry((caller, *called)).or_insert(spot);
-                }
+                let is_called = |called: &&usize| {
+                    **called != caller
+                        && !roles::exemption(&apps[**called], service).is_some_and(|it| it.excludes_known_callers())
+                };
+                found.extend(service.apps.iter().filter(is_called).map(|called| (caller, *called)));
             }
         }
     }
     found
 }
 
-/// Everything that an app's containers are told: by what name, what, and where.
-fn told<'a>(app: &App<'a>, objects: &[Object<'a>]) -> Vec<(&'a str, &'a str, Spot)> {
+/// The name and value of each environment variable of a workload, and its arguments with an empty name.
+fn configuration<'a>(app: &App<'a>, lookup: &Lookup<'a>) -> Vec<(&'a str, &'a str)> {
     let mut all = Vec::new();
-    let config = |name: Option<&str>| {
-        let namespace = app.object.namespace;
-        let is_it = |object: &&Object<'a>| {
-            object.kind == Kind::ConfigMap && Some(object.name) == name && object.namespace == namespace
-        };
-        objects.iter().find(is_it).and_then(|object| object.at.key("data"))
-    };
+    let config = |name: Option<&str>| lookup.get("ConfigMap", app.object.namespace, name?)?.at.key("data");
     for container in app.containers() {
         for variable in container.list("env") {
             let name = variable.text_at("name").unwrap_or_default();
             let reference = variable.get("valueFrom.configMapKeyRef");
             let referred = reference.and_then(|at| config(at.text_at("name"))?.key(at.text_at("key")?));
             let value = variable.key("value").or(referred).and_then(At::text);
-            all.extend(value.map(|value| (name, value, variable.spot())));
+            all.extend(value.map(|value| (name, value)));
         }
         for source in container.list("envFrom") {
             let data = config(source.text_at("configMapRef.name"));
             let pairs = data.into_iter().flat_map(At::entries);
-            all.extend(pairs.filter_map(|(name, value)| Some((name, value.text()?, source.spot()))));
+            all.extend(pairs.filter_map(|(name, value)| Some((name, value.text()?))));
         }
         let words = container.list("args").chain(container.list("command"));
-        all.extend(words.filter_map(|word| Some(("", word.text()?, word.spot()))));
+        all.extend(words.filter_map(|word| Some(("", word.text()?))));
     }
     all
 }

@@ -1,216 +1,158 @@
-//! Where users come in, and what reaches which app. No file says how many requests there are; they are given to what
-//! users can reach, and to what that calls.
+//! The clients of each workload and the path that their requests take. No input gives request rates, so every client
+//! group is an assumption.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use super::App;
-use super::balancers;
-use super::routers::{self, Router};
+use super::balancers::{self, Balancer};
+use super::clouds::Cloud;
+use super::lookup::Lookup;
+use super::routers::{Router, Routers};
+use super::routes::{Carrier, Resolver, Route};
 use super::services::Service;
-use crate::import::kinds::Kind;
-use crate::import::node::{At, Spot};
+use super::{App, calls, live, roles};
+use crate::import::naming::Names;
 use crate::import::objects::Object;
-use crate::import::sheet::{Lost, quoted};
+use crate::import::sheet::{Known, Lost, quoted};
 
-/// Requests a second of a group whose rate no file tells.
+/// The rate of a client group, in requests per second; an estimate. Time at risk does not depend on it.
 const RPS: u32 = 10;
-/// Why a group has that rate.
-const RATE: &str = "manifests do not specify request rates";
 
-/// Gives apps their Services, balancers, routers and users. True if some users need a pool of clients.
-pub(in crate::import) fn rows(
-    apps: &mut [App<'_>],
-    services: &[Service<'_>],
-    objects: &[Object<'_>],
-    calls: &BTreeMap<(usize, usize), Spot>,
+/// The input, and the cloud that it runs in.
+pub(in crate::import) struct Context<'c, 'a> {
+    pub(in crate::import) objects: &'c [Object<'a>],
+    pub(in crate::import) lookup: &'c Lookup<'a>,
+    pub(in crate::import) cloud: Option<Known<Cloud>>,
+}
+
+/// The ways in which requests reach one workload. Rates are in requests per second.
+#[derive(Clone, Debug, Default)]
+struct Entries {
+    balancers: Vec<Balancer>,
+    /// The rate of external clients that come through one of `balancers`.
+    external: Option<u32>,
+    /// The rate of external clients that come through a proxy, by the proxy's name.
+    proxied: BTreeMap<String, u32>,
+    /// The names of the workloads that call it.
+    callers: Vec<String>,
+    /// The rate of clients inside the cluster that stand for unknown callers.
+    internal: Option<u32>,
+    /// Set if it proxies requests to other workloads, whose clients are then also its own.
+    router: Option<Router>,
+}
+
+impl Entries {
+    fn is_external(&self) -> bool {
+        self.external.is_some() || !self.proxied.is_empty()
+    }
+
+    fn has_clients(&self) -> bool {
+        self.is_external() || !self.callers.is_empty() || self.internal.is_some() || self.router.is_some()
+    }
+
+    fn expose(&mut self, balancer: Balancer, service: &Service<'_>) {
+        self.balancers.push(balancer);
+        self.external = self.external.max(Some(share(service)));
+    }
+}
+
+/// Gives the workloads their load balancers, routers and clients. Returns whether the `clients` node pool is needed.
+pub(in crate::import) fn rows<'a>(
+    apps: &mut [App<'a>],
+    services: &[Service<'a>],
+    context: &Context<'_, 'a>,
+    lost: &mut Vec<Lost>,
 ) -> bool {
-    let controllers = routers::routers(apps);
-    let mut reached: BTreeSet<usize> = BTreeSet::new();
-    for service in services.iter().filter(|service| matches!(service.door(), "LoadBalancer" | "NodePort")) {
-        for index in &service.apps {
-            balancers::of_service(&mut apps[*index], service);
-            let is_controller = controllers.iter().any(|router| router.app == *index);
-            if !is_controller && service.is_for_users() && reached.insert(*index) {
-                users(&mut apps[*index], "outside", None, share(service));
+    let mut entries = vec![Entries::default(); apps.len()];
+    let cloud = context.cloud.as_ref();
+    let resolver = Resolver { lookup: context.lookup, routers: Routers::new(apps), cloud: cloud.map(|it| it.value) };
+    for route in resolver.routes(context.objects, services, lost) {
+        follow(&route, apps, context.lookup, &mut entries);
+    }
+    for (caller, called) in calls::calls(apps, services, context.lookup) {
+        entries[called].callers.push(apps[caller].name.clone());
+    }
+    let pairs = || services.iter().flat_map(|service| service.apps.iter().map(move |index| (service, *index)));
+    let served: Vec<_> =
+        pairs().filter(|(service, index)| roles::exemption(&apps[*index], service).is_none()).collect();
+    // Each kind of Service adds clients only where the more public kinds have added none.
+    for kind in ["LoadBalancer", "NodePort", "ClusterIP"] {
+        for &(service, index) in served.iter().filter(|(service, _)| service.kind() == kind) {
+            let own = &mut entries[index];
+            match kind {
+                "ClusterIP" if !own.has_clients() => own.internal = Some(share(service)),
+                "LoadBalancer" => own.expose(Balancer::of_service(service, cloud), service),
+                "NodePort" if !own.is_external() => own.expose(Balancer::of_service(service, cloud), service),
+                _ => {}
             }
         }
     }
-    controllers.iter().for_each(|router| passes(&mut apps[router.app], *router));
-    for (route, backend) in backends(objects, services) {
-        let class = class(&route);
-        let router = routers::of_class(&controllers, apps, class).filter(|router| !backend.apps.contains(&router.app));
-        for index in &backend.apps {
-            if !reached.insert(*index) {
+    for (service, index) in pairs().filter(|(_, index)| !entries[*index].has_clients()) {
+        if let Some(exemption) = roles::exemption(&apps[index], service) {
+            let reason = format!("No clients are simulated: {}. To add a caller:", exemption.reason());
+            apps[index].table.hint = Some((reason, format!("traffic.users = {{ from = \"app:NAME\", rps = {RPS} }}")));
+        }
+    }
+    let needs_pool = entries.iter().any(|own| own.internal.is_some());
+    apps.iter_mut().zip(entries).for_each(|(app, own)| write(app, own, context.lookup));
+    needs_pool
+}
+
+/// Adds the clients of a route. The route shows that its backend has clients, whatever the backend's role.
+fn follow(route: &Route<'_, '_>, apps: &[App<'_>], lookup: &Lookup<'_>, entries: &mut [Entries]) {
+    let Route { object, carrier, backend } = route;
+    for &index in backend.apps.iter().filter(|index| live::has_ready_pod(&apps[**index])) {
+        let balancer = match *carrier {
+            Carrier::Router(router) if router.app != index => {
+                entries[router.app].router = Some(router);
+                entries[index].proxied.insert(apps[router.app].name.clone(), share(backend));
                 continue;
             }
-            let via = router.map(|router| apps[router.app].name.clone());
-            if via.is_none() {
-                direct(&mut apps[*index], class);
-            }
-            users(&mut apps[*index], "outside", via.as_deref(), share(backend));
-        }
-    }
-    for ((caller, called), spot) in calls {
-        let from = apps[*caller].name.clone();
-        let key = format!("traffic.{from}");
-        let value = format!("{{ from = {}, rps = {RPS} }}", quoted(&format!("app:{from}")));
-        if !apps[*called].table.has(&key) {
-            apps[*called].table.taken(&key, value, *spot);
-        }
-    }
-    if !reached.is_empty() {
-        suggest(apps, services, &reached);
-        return false;
-    }
-    let door = controllers.first().map(|router| apps[router.app].name.clone());
-    let doors: BTreeSet<usize> = controllers.iter().map(|router| router.app).collect();
-    unnamed(apps, services, door.as_deref(), (&doors, calls))
-}
-
-/// Where no file says how users come in, they reach what no other app calls: through the ingress controller, if there is
-/// one, else from within the cluster.
-fn unnamed(
-    apps: &mut [App<'_>],
-    services: &[Service<'_>],
-    door: Option<&str>,
-    (doors, calls): (&BTreeSet<usize>, &BTreeMap<(usize, usize), Spot>),
-) -> bool {
-    let called: BTreeSet<usize> = calls.keys().map(|(_, called)| *called).collect();
-    let mut needs_clients = false;
-    for service in services.iter().filter(|service| service.is_for_users() && service.object.namespace != "kube-system")
-    {
-        for index in service.apps.iter().filter(|index| !called.contains(index) && !doors.contains(index)) {
-            let app = &mut apps[*index];
-            if !app.table.has("traffic.users") && app.replicas.value > 0 {
-                users(app, if door.is_some() { "outside" } else { "pool:clients" }, door, share(service));
-                needs_clients |= door.is_none();
-            }
-        }
-    }
-    // A controller without anything behind it is what users reach.
-    if !apps.iter().any(|app| app.table.has("traffic.users")) {
-        doors.iter().for_each(|index| users(&mut apps[*index], "outside", None, RPS));
-    }
-    needs_clients
-}
-
-/// A ready line for apps with a Service of which no file tells who calls it.
-fn suggest(apps: &mut [App<'_>], services: &[Service<'_>], reached: &BTreeSet<usize>) {
-    let Some(caller) = reached.first().map(|index| apps[*index].name.clone()) else { return };
-    for index in services.iter().filter(|service| service.is_for_users()).flat_map(|service| &service.apps) {
-        let app = &mut apps[*index];
-        let told = app.table.rows.iter().any(|row| row.key.starts_with("traffic.") || row.key == "router");
-        if !told && app.name != caller && app.object.namespace != "kube-system" {
-            let line = format!("traffic.{caller} = {{ from = {}, rps = {RPS} }}", quoted(&format!("app:{caller}")));
-            app.table.hint = Some((
-                "No clients of this workload were found. If the workload below calls it, uncomment this line:"
-                    .to_owned(),
-                line,
-            ));
-        }
+            Carrier::Alb { auto_mode } => Balancer::alb(object, backend, auto_mode),
+            Carrier::GoogleHttp => Balancer::google_http(object, backend, lookup),
+            Carrier::Router(_) | Carrier::Unknown => Balancer::generic(
+                &format!("the input does not show which load balancer or proxy serves {} {}", object.word, object.name),
+                object.at.spot(),
+            ),
+        };
+        entries[index].expose(balancer, backend);
     }
 }
 
-/// Each of several versions behind one Service gets its part of the requests.
+/// Workloads behind one Service share its requests.
 fn share(service: &Service<'_>) -> u32 {
     (RPS / service.apps.len().max(1) as u32).max(1)
 }
 
-fn users(app: &mut App<'_>, from: &str, via: Option<&str>, rps: u32) {
-    let via = via.map_or(String::new(), |via| format!("via = {}, ", quoted(via)));
-    app.table.guessed("traffic.users", format!("{{ from = {}, {via}rps = {rps} }}", quoted(from)), RATE);
-}
-
-/// An app behind a balancer of the cloud, or behind a controller that is in no file.
-fn direct(app: &mut App<'_>, class: Option<&str>) {
-    if app.table.has("service") {
-        return;
+fn write(app: &mut App<'_>, mut entries: Entries, lookup: &Lookup<'_>) {
+    if let Some(router) = entries.router {
+        router.row(app);
+        let reason = "external clients reach the ingress controller through a load balancer";
+        entries.balancers.push(Balancer::generic(reason, app.object.at.spot()));
+        entries.external = None;
     }
-    let cloud = class.is_some_and(routers::is_clouds);
-    let reason = if cloud {
-        "the Ingress for this workload uses a cloud load balancer"
-    } else {
-        "the ingress controller is not in the input, so a load balancer is simulated instead"
+    balancers::rows(app, &entries.balancers, lookup);
+    let mut names = Names::default();
+    let mut group = |name: &str, from: String, rps: u32, reason: &str| {
+        let key = format!("traffic.{}", names.give(&[name]));
+        app.table.guessed(&key, format!("{{ from = {from}, rps = {rps} }}"), reason);
     };
-    app.table.guessed("service", "\"LoadBalancer\"", reason);
-    let preset = match class {
-        Some("alb") => "\"alb-ip\"",
-        Some("gce" | "gce-internal") => "\"google-http\"",
-        Some(_) | None => return,
-    };
-    app.table.guessed("load_balancer.preset", preset, "based on the ingress class of this workload's Ingress");
-}
-
-fn passes(app: &mut App<'_>, router: Router) {
-    if app.table.has("router") {
-        return;
+    let unknown_rate = "manifests do not specify request rates";
+    if let Some(rps) = entries.external {
+        group("users", quoted("outside"), rps, unknown_rate);
     }
-    let reason = if router.is_own {
-        "ingress controller detected from the workload's name or image"
-    } else {
-        "closest available preset for this ingress controller"
-    };
-    app.table.guessed("router", quoted(router.preset), reason);
-    if !app.table.has("service") {
-        app.table.guessed(
-            "service",
-            "\"LoadBalancer\"",
-            "external clients reach the ingress controller through a load balancer",
+    for (router, rps) in &entries.proxied {
+        group("users", format!("\"outside\", via = {}", quoted(router)), *rps, unknown_rate);
+    }
+    if let Some(rps) = entries.internal {
+        group(
+            "users",
+            quoted("pool:clients"),
+            rps,
+            "the input does not show which clients call this Service, or how often",
         );
     }
-}
-
-fn class<'a>(route: &Object<'a>) -> Option<&'a str> {
-    route.at.text_at("spec.ingressClassName").or_else(|| route.annotation("kubernetes.io/ingress.class"))
-}
-
-/// Each Service that a route from outside leads to.
-fn backends<'s, 'a>(objects: &[Object<'a>], services: &'s [Service<'a>]) -> Vec<(Object<'a>, &'s Service<'a>)> {
-    let mut found = Vec::new();
-    for route in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
-        let mut names: BTreeSet<&str> = BTreeSet::new();
-        referred(route.at.key("spec"), &mut names);
-        let fits = |service: &&Service<'a>| {
-            let (name, namespace) = (service.object.name, service.object.namespace);
-            let full = |word: &&str| {
-                word.split_once('.').is_some_and(|(first, rest)| first == name && rest.starts_with(namespace))
-            };
-            (names.contains(name) && namespace == route.namespace) || names.iter().any(full)
-        };
-        found.extend(services.iter().filter(fits).map(|service| (*route, service)));
+    for caller in &entries.callers {
+        let reason = format!("{caller} is configured with this Service's address; {unknown_rate}");
+        group(caller, quoted(&format!("app:{caller}")), RPS, &reason);
     }
-    found
-}
-
-/// Services that a route leads to and no file has: nobody reaches the pods behind them here.
-pub(in crate::import) fn missing(objects: &[Object<'_>], services: &[Service<'_>], lost: &mut Vec<Lost>) {
-    for route in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
-        let mut names: BTreeSet<&str> = BTreeSet::new();
-        referred(route.at.key("spec"), &mut names);
-        let known = |name: &&str| services.iter().any(|service| name.split('.').next() == Some(service.object.name));
-        for name in names.iter().filter(|name| !known(name)) {
-            let reason = format!("the backend Service `{name}` is not in the input or has no selector");
-            lost.push(Lost { field: format!("{} {}", route.word, route.name), reason, spot: route.at.spot() });
-        }
-    }
-}
-
-/// Names of Services, wherever a route has them: `backend.service.name`, `backend.serviceName`, `backendRefs[].name`,
-/// `destination.host`, `to.name`.
-fn referred<'a>(at: Option<At<'a>>, names: &mut BTreeSet<&'a str>) {
-    let Some(at) = at else { return };
-    for (key, value) in at.entries() {
-        let name = match key {
-            "serviceName" => value.text(),
-            "service" | "to" => value.text_at("name"),
-            "destination" => value.text_at("host"),
-            _ => None,
-        };
-        names.extend(name);
-        if key == "backendRefs" {
-            names.extend(value.items().filter_map(|reference| reference.text_at("name")));
-        }
-        referred(Some(value), names);
-    }
-    at.items().for_each(|item| referred(Some(item), names));
 }

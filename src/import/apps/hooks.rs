@@ -1,106 +1,193 @@
-//! preStop hooks: how long they wait, as far as a command tells.
+//! preStop hooks: how long a hook keeps its container serving, as far as the manifest shows.
 
 use crate::import::node::At;
 
-/// A preStop hook.
+/// The effect of a preStop hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::import) enum Hook {
-    /// It sleeps for so long; natively, or by a program.
-    Sleeps { seconds: u64, native: bool },
-    /// A command that is known by its name.
-    Known { millis: u64, reason: &'static str },
-    /// Some other command.
-    Unknown,
+    /// It sleeps while the container keeps serving. `native` is the kubelet's own `sleep` action.
+    Sleeps { millis: u64, native: bool },
+    /// It runs something whose duration the manifest does not show.
+    Estimated { millis: u64, reason: &'static str },
+    /// It fails or stops the server at once. `reason` completes the sentence "the preStop hook ...".
+    NoDelay { reason: &'static str },
 }
 
 impl Hook {
-    /// How long it lasts, in milliseconds.
-    pub(in crate::import) fn millis(&self) -> u64 {
+    /// How long the container keeps serving, in milliseconds.
+    pub(in crate::import) const fn millis(&self) -> u64 {
         match self {
-            Hook::Sleeps { seconds, .. } => seconds.saturating_mul(1000),
-            Hook::Known { millis, .. } => *millis,
-            // Long enough for a script that tells others, short enough for every grace period that people set.
-            Hook::Unknown => 5_000,
-        }
-    }
-
-    /// Why it is taken to last so long, where its command does not say it.
-    pub(in crate::import) const fn reason(&self) -> &'static str {
-        match self {
-            Hook::Sleeps { .. } => "the preStop hook runs `sleep`",
-            Hook::Known { reason, .. } => reason,
-            Hook::Unknown => "estimate; the manifest does not show how long the preStop hook takes",
+            Hook::Sleeps { millis, .. } | Hook::Estimated { millis, .. } => *millis,
+            Hook::NoDelay { .. } => 0,
         }
     }
 }
 
-/// Commands that people put into hooks: a word of theirs, how long they take, and why. A command that stops the server
-/// at once buys no time, however long it goes on after that.
-const KNOWN: [(&str, u64, &str); 10] = [
-    ("wait-shutdown", 10, "the /wait-shutdown preStop hook stops nginx immediately and then waits"),
-    ("-s quit", 10, "the preStop hook makes nginx stop accepting connections immediately"),
-    ("-s stop", 10, "the preStop hook stops nginx immediately"),
-    ("nodetool", 30_000, "estimated time for `nodetool drain` to flush memtables to disk"),
-    ("pg_ctl", 10_000, "estimated time for PostgreSQL to write a checkpoint"),
-    ("redis-cli", 5_000, "estimated time for Redis to save its data or fail over"),
-    ("rabbitmq", 15_000, "estimated time for RabbitMQ to hand over its queues"),
-    ("consul leave", 5_000, "estimated time for the Consul agent to leave its cluster"),
-    ("calico-node", 1_000, "estimated time for Calico to mark its node as shutting down"),
-    ("curl", 1_000, "estimated time for a preStop hook that sends one request"),
-];
+const UNKNOWN: Hook =
+    Hook::Estimated { millis: 5_000, reason: "estimate; the manifest does not show how long the preStop hook takes" };
+const ONE_REQUEST: Hook =
+    Hook::Estimated { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
 
-/// What a hook does.
+const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
+/// Words that run the rest of their command.
+const WRAPPERS: [&str; 8] = ["exec", "command", "env", "busybox", "nohup", "sudo", "time", "{"];
+/// Shell keywords that introduce a command which may run any number of times.
+const KEYWORDS: [&str; 8] = ["if", "then", "else", "elif", "while", "until", "do", "!"];
+/// Commands that return at once.
+const INSTANT: [&str; 13] =
+    ["echo", "printf", "touch", "rm", "true", ":", "set", "cd", "exit", "wait", "fi", "done", "}"];
+
+/// Interprets a `preStop` handler.
+///
+/// Source: kubernetes/api `core/v1/types.go`: `ExecAction` runs its command without a shell, and a `tcpSocket` handler
+/// of a lifecycle hook fails.
 pub(in crate::import) fn hook(at: At<'_>) -> Hook {
     if let Some(seconds) = at.count_at("sleep.seconds") {
-        return Hook::Sleeps { seconds, native: true };
+        return Hook::Sleeps { millis: seconds.saturating_mul(1000), native: true };
     }
-    if at.get("httpGet").or(at.get("tcpSocket")).is_some() {
-        return Hook::Known { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
+    if at.key("httpGet").is_some() {
+        return ONE_REQUEST;
+    }
+    if at.key("tcpSocket").is_some() {
+        return Hook::NoDelay { reason: "uses tcpSocket, which the kubelet does not support in hooks" };
     }
     let command: Vec<&str> = at.list("exec.command").filter_map(At::text).collect();
-    let command = command.join(" ");
-    let known = KNOWN.iter().filter_map(|(word, millis, reason)| Some((command.find(word)?, *millis, *reason))).min();
-    match (slept(&command), known) {
-        // What stops the server before the sleep decides.
-        (Some((at, seconds)), Some((before, millis, reason))) => match before < at && millis < 1000 {
-            true => Hook::Known { millis, reason },
-            false => Hook::Sleeps { seconds, native: false },
-        },
-        (Some((_, seconds)), None) => Hook::Sleeps { seconds, native: false },
-        (None, Some((_, millis, reason))) => Hook::Known { millis, reason },
-        (None, None) => Hook::Unknown,
+    match command.first() {
+        None => Hook::NoDelay { reason: "has no command" },
+        Some(program) if program.contains(char::is_whitespace) => {
+            Hook::NoDelay { reason: "has its arguments in the program name, but exec hooks run without a shell" }
+        }
+        Some(_) => effect(&steps(&command)),
     }
 }
 
 /// Whether a hook does nothing but wait, so that a longer wait can take its place.
 pub(in crate::import) fn only_waits(at: At<'_>) -> bool {
     let is_wait = |word: &str| {
-        let program = word.rsplit('/').next().unwrap_or(word);
-        matches!(program, "sh" | "bash" | "ash" | "-c" | "exec" | "sleep")
-            || program.trim_end_matches(['s', 'm']).bytes().all(|byte| byte.is_ascii_digit())
+        let program = base_name(word);
+        SHELLS.contains(&program) || matches!(program, "-c" | "exec" | "sleep") || sleep_millis(word).is_some()
     };
     let command: Vec<&str> = at.list("exec.command").filter_map(At::text).collect();
     let waits = !command.is_empty() && command.iter().flat_map(|part| part.split_whitespace()).all(is_wait);
     waits || at.get("sleep").is_some()
 }
 
-/// Where a command sleeps, and for how long in all.
-fn slept(command: &str) -> Option<(usize, u64)> {
-    let mut sum = None;
-    for (at, _) in command.match_indices("sleep") {
-        let after = command[at + "sleep".len()..].trim_start_matches([' ', '"', '\'', ',', '(']);
-        let end = after.find(|c: char| !c.is_ascii_digit()).unwrap_or(after.len());
-        let Ok(number) = after[..end].parse::<u64>() else { continue };
-        let seconds = match after[end..].chars().next() {
-            Some('m') => number.saturating_mul(60),
-            Some('h') => number.saturating_mul(3600),
-            Some('.') => number + 1,
-            Some(_) | None => number,
-        };
-        let (first, all) = sum.unwrap_or((at, 0_u64));
-        sum = Some((first, all.saturating_add(seconds)));
+/// What one command of a hook does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    /// Sleeps for this many milliseconds.
+    Sleep(u64),
+    /// Takes a time that must be estimated.
+    Work(Hook),
+    /// Makes the server stop accepting connections.
+    Stop,
+    /// Returns at once.
+    Instant,
+}
+
+/// Only the time before the server is stopped counts.
+fn effect(steps: &[Step]) -> Hook {
+    let serving = steps.iter().take_while(|step| **step != Step::Stop);
+    let (mut slept, mut work) = (0_u64, None);
+    for step in serving {
+        match step {
+            Step::Sleep(millis) => slept = slept.saturating_add(*millis),
+            Step::Work(hook) => work = work.or(Some(*hook)),
+            Step::Stop | Step::Instant => {}
+        }
     }
-    sum
+    match work {
+        _ if slept > 0 => Hook::Sleeps { millis: slept, native: false },
+        Some(hook) => hook,
+        None if steps.contains(&Step::Stop) => Hook::NoDelay { reason: "stops the server before it waits" },
+        None => Hook::NoDelay { reason: "returns at once, because it has no foreground `sleep` with a duration" },
+    }
+}
+
+/// The steps of an argument vector. A shell runs only the first argument after `-c`.
+fn steps(command: &[&str]) -> Vec<Step> {
+    let command = without(command, &WRAPPERS);
+    let is_shell = command.first().is_some_and(|program| SHELLS.contains(&base_name(program)));
+    let takes_script = |flag: &&str| flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c');
+    match command.iter().position(takes_script).filter(|_| is_shell) {
+        Some(flag) => {
+            command[flag + 1..].iter().find(|word| !word.starts_with('-')).map_or(Vec::new(), |it| script(it))
+        }
+        None => vec![step(command)],
+    }
+}
+
+/// The steps of a shell script. Quoting is ignored.
+fn script(text: &str) -> Vec<Step> {
+    let text = text.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("&>", ">");
+    let joins_jobs = text.split(|c: char| c.is_whitespace() || c == ';').any(|word| word == "wait");
+    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let mut steps = Vec::new();
+    for list in lines.flat_map(|line| line.split_inclusive([';', '&'])) {
+        let is_detached = list.ends_with('&') && !joins_jobs;
+        // What follows `||` runs only after a failure.
+        let pipeline = list.trim_end_matches([';', '&']).split("||").next().unwrap_or_default();
+        for command in pipeline.split('|') {
+            let words: Vec<&str> =
+                command.split_whitespace().map(|it| it.trim_matches(['"', '\'', '(', ')'])).collect();
+            let rest = without(&words, &KEYWORDS);
+            steps.push(match step(without(rest, &WRAPPERS)) {
+                Step::Sleep(_) | Step::Work(_) if is_detached => Step::Instant,
+                Step::Sleep(millis) if rest.len() < words.len() => Step::Work(Hook::Estimated {
+                    millis,
+                    reason: "estimate; the preStop hook sleeps in a loop or under a condition, counted once",
+                }),
+                step => step,
+            });
+        }
+    }
+    steps
+}
+
+fn step(command: &[&str]) -> Step {
+    let Some((program, arguments)) = command.split_first() else { return Step::Instant };
+    let has = |words: &[&str]| arguments.iter().any(|argument| words.contains(argument));
+    let work = |millis, reason| Step::Work(Hook::Estimated { millis, reason });
+    match base_name(program) {
+        "sleep" => match arguments.first() {
+            Some(duration) if duration.contains('$') => Step::Work(UNKNOWN),
+            duration => duration.and_then(|it| sleep_millis(it)).map_or(Step::Instant, Step::Sleep),
+        },
+        "kill" | "pkill" | "killall" if has(&["-0"]) => Step::Instant,
+        "kill" | "pkill" | "killall" | "wait-shutdown" => Step::Stop,
+        "nginx" | "openresty" | "apachectl" | "apache2ctl" | "httpd" if has(&["quit", "stop", "graceful-stop"]) => {
+            Step::Stop
+        }
+        "pg_ctl" | "mysqladmin" | "redis-cli" | "rabbitmqctl" if has(&["stop", "stop_app", "shutdown"]) => Step::Stop,
+        "nodetool" if has(&["drain"]) => Step::Stop,
+        "nodetool" => work(30_000, "estimated time for `nodetool` to hand over a Cassandra node's data"),
+        "rabbitmqctl" | "rabbitmq-upgrade" => work(15_000, "estimated time for RabbitMQ to hand over its queues"),
+        "calico-node" => work(1_000, "estimated time for Calico to mark its node as shutting down"),
+        "curl" | "wget" => Step::Work(ONE_REQUEST),
+        name if INSTANT.contains(&name) => Step::Instant,
+        _ => library_sleep(command).map_or(Step::Work(UNKNOWN), Step::Sleep),
+    }
+}
+
+/// The duration of a call such as `time.sleep(10)` in an inline program, in milliseconds.
+fn library_sleep(command: &[&str]) -> Option<u64> {
+    command.iter().find_map(|word| sleep_millis(word.split_once("sleep(")?.1.split(')').next()?))
+}
+
+/// An operand of sleep(1) in milliseconds.
+fn sleep_millis(operand: &str) -> Option<u64> {
+    let units = [('s', 1e3), ('m', 60e3), ('h', 3_600e3)];
+    let with_unit = units.into_iter().find_map(|(unit, millis)| Some((operand.strip_suffix(unit)?, millis)));
+    let (number, millis) = with_unit.unwrap_or((operand, 1e3));
+    number.parse::<f64>().ok().filter(|count| count.is_finite() && *count >= 0.0).map(|count| (count * millis) as u64)
+}
+
+fn without<'c, 'w>(command: &'c [&'w str], prefixes: &[&str]) -> &'c [&'w str] {
+    &command[command.iter().take_while(|word| prefixes.contains(&base_name(word))).count()..]
+}
+
+fn base_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
 }
 
 #[cfg(test)]
@@ -108,39 +195,63 @@ mod tests {
     use super::*;
     use crate::import::yaml::documents;
 
-    fn of(text: &str) -> Hook {
+    fn read<T>(text: &str, interpret: impl Fn(At<'_>) -> T) -> T {
         let node = documents(text, 1, &mut Vec::new()).expect("it is YAML").remove(0);
-        hook(At { file: 0, node: &node })
+        interpret(At { file: 0, node: &node })
+    }
+
+    fn exec(command: &str) -> Hook {
+        read(&format!("exec: {{command: [{command}]}}"), hook)
     }
 
     #[test]
-    fn a_hook_lasts_as_long_as_its_command_sleeps() {
-        let sleeps = |seconds| Hook::Sleeps { seconds, native: false };
-        assert_eq!(of("exec: {command: [sh, -c, 'sleep 15']}"), sleeps(15));
-        assert_eq!(of("exec: {command: [/bin/sleep, '5']}"), sleeps(5));
-        assert_eq!(of("exec: {command: [sh, -c, 'sleep 1m && nginx -s quit']}"), sleeps(60));
-        assert_eq!(of("exec: {command: [sh, -c, 'sleep 5; kill 1; sleep 10']}"), sleeps(15));
-        assert_eq!(of("sleep: {seconds: 20}"), Hook::Sleeps { seconds: 20, native: true });
+    fn a_hook_delays_sigterm_by_the_time_it_sleeps_before_it_stops_the_server() {
+        for (command, millis) in [
+            ("sh, -c, 'sleep 15'", 15_000),
+            ("/bin/sleep, '5'", 5_000),
+            ("/bin/busybox, sleep, '0.5'", 500),
+            ("bash, -ec, 'sleep 1m && nginx -s quit'", 60_000),
+            ("sh, -c, 'sleep 5; kill 1; sleep 10'", 5_000),
+            ("sh, -c, 'curl localhost/drain >/dev/null 2>&1 || true; sleep 20'", 20_000),
+            ("sh, -c, 'sleep 10 & wait'", 10_000),
+            ("python, -c, 'import time; time.sleep(12)'", 12_000),
+        ] {
+            assert_eq!(exec(command), Hook::Sleeps { millis, native: false }, "{command}");
+        }
+        assert_eq!(read("sleep: {seconds: 20}", hook), Hook::Sleeps { millis: 20_000, native: true });
+    }
+
+    #[test]
+    fn a_hook_that_fails_or_stops_the_server_first_delays_nothing() {
+        for command in [
+            "'sleep 15'",
+            "sh, -c, sleep, '15'",
+            "sh, -c, 'kill -TERM 1; sleep 15'",
+            "sh, -c, 'nginx -s quit; sleep 30'",
+            "sh, -c, 'sleep 15 &'",
+            "sh, -c, 'echo sleep 15'",
+            "/wait-shutdown",
+            "/bin/sh, -c, nodetool drain",
+        ] {
+            assert!(matches!(exec(command), Hook::NoDelay { .. }), "{command}");
+        }
+        assert!(matches!(read("tcpSocket: {port: 80}", hook), Hook::NoDelay { .. }));
+    }
+
+    #[test]
+    fn a_duration_that_the_command_does_not_show_is_an_estimate() {
+        assert_eq!(exec("/opt/leave.sh, '--token=secret'"), UNKNOWN);
+        assert_eq!(exec("sh, -c, 'sleep $DELAY'"), UNKNOWN);
+        assert!(matches!(exec("sh, -c, 'while true; do sleep 1; done'"), Hook::Estimated { millis: 1_000, .. }));
     }
 
     #[test]
     fn a_hook_that_does_more_than_wait_is_told_from_one_that_waits() {
-        let waits = |text: &str| {
-            let node = documents(text, 1, &mut Vec::new()).expect("it is YAML").remove(0);
-            only_waits(At { file: 0, node: &node })
-        };
+        let waits = |text: &str| read(text, only_waits);
         let hooks =
             ["sleep: {seconds: 5}", "exec: {command: [/bin/sh, -c, sleep 5s]}", "exec: {command: [sleep, '15']}"];
         assert!(hooks.into_iter().all(waits));
         let others = ["exec: {command: [sh, -c, 'sleep 5; nginx -s quit']}", "httpGet: {path: /drain, port: 80}"];
         assert!(!others.into_iter().any(waits));
-    }
-
-    #[test]
-    fn what_stops_the_server_first_buys_no_time() {
-        assert_eq!(of("exec: {command: [sh, -c, 'nginx -s quit; sleep 30']}").millis(), 10);
-        assert_eq!(of("exec: {command: [/wait-shutdown]}").millis(), 10);
-        assert_eq!(of("exec: {command: [/bin/sh, -c, nodetool drain]}").millis(), 30_000);
-        assert_eq!(of("exec: {command: [/opt/leave.sh, '--token=secret']}"), Hook::Unknown);
     }
 }

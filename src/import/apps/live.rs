@@ -96,8 +96,25 @@ fn by_ordinal<'a>(app: &App<'_>, pods: &[InitialPod<'a>], missing: InitialPod<'a
     Some(ordered)
 }
 
-/// A pod that is on its way to becoming Ready in the normal way counts as Ready.
+/// Whether the workload has a Ready pod when the simulation starts.
+pub(super) fn has_ready_pod(app: &App<'_>) -> bool {
+    let status = app.object.at.key("status").filter(|status| status.key("observedGeneration").is_some());
+    if app.shape != Shape::DaemonSet && app.replicas.value == 0 {
+        false
+    } else if app.pods.is_empty() {
+        status.is_none_or(|status| status.count_at("readyReplicas").or(status.count_at("numberReady")) > Some(0))
+    } else {
+        app.pods.iter().any(|pod| state(pod) == State::Ready)
+    }
+}
+
 fn initial<'a>(pod: &Object<'a>, inventory: &Inventory) -> InitialPod<'a> {
+    let node = pod.at.text_at("spec.nodeName").filter(|name| inventory.names.contains(*name));
+    InitialPod { node, state: state(pod) }
+}
+
+/// A pod that is on its way to becoming Ready in the normal way counts as Ready.
+fn state(pod: &Object<'_>) -> State {
     let is_false = |kind: &str| {
         let matches = |at: At<'_>| at.text_at("type") == Some(kind) && at.text_at("status") != Some("True");
         pod.at.list("status.conditions").any(matches)
@@ -105,12 +122,11 @@ fn initial<'a>(pod: &Object<'a>, inventory: &Inventory) -> InitialPod<'a> {
     let statuses = || pod.at.list("status.containerStatuses").chain(pod.at.list("status.initContainerStatuses"));
     let is_stuck = |at: At<'_>| at.text_at("state.waiting.reason").is_some_and(|reason| !STARTING.contains(&reason));
     let node = pod.at.text_at("spec.nodeName").filter(|name| !name.is_empty());
-    let state = match pod.at.text_at("status.phase") {
+    match pod.at.text_at("status.phase") {
         _ if node.is_none() && is_false("PodScheduled") => State::Pending,
         Some("Pending") if statuses().any(is_stuck) => State::NotStarting,
         Some("Pending") => State::Ready,
         _ if is_false("Ready") => State::Unready,
         _ => State::Ready,
-    };
-    InitialPod { node: node.filter(|name| inventory.names.contains(*name)), state }
+    }
 }

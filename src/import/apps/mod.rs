@@ -1,28 +1,38 @@
 //! Workloads to apps: one file for each thing that an app's table says.
 
 pub(super) mod affinity;
-pub(super) mod balancers;
+mod balancers;
 pub(super) mod budgets;
-pub(super) mod calls;
+mod calls;
+pub(super) mod clouds;
 pub(super) mod entries;
+mod hook_events;
 pub(super) mod hooks;
 pub(super) mod live;
+pub(super) mod lookup;
 pub(super) mod mesh;
 pub(super) mod operated;
 pub(super) mod placement;
 pub(super) mod pod;
+pub(super) mod probes;
 pub(super) mod quotas;
+mod requests;
+mod roles;
 pub(super) mod rollout;
-pub(super) mod routers;
+mod routers;
+mod routes;
 pub(super) mod scaling;
 pub(super) mod services;
+pub(super) mod termination;
 pub(super) mod unsaid;
 pub(super) mod volumes;
 pub(super) mod webhooks;
 pub(super) mod workloads;
 
+use super::kinds::Kind;
 use super::node::At;
 use super::objects::{Labels, Object};
+use super::selector::Selector;
 use super::sheet::{Known, Table};
 
 /// What runs an app's pods.
@@ -77,8 +87,44 @@ impl<'a> App<'a> {
         self.pod.list("containers").chain(self.pod.list("initContainers").filter(sidecar))
     }
 
-    /// Whether it is in this namespace and has pods with these labels.
-    pub(super) fn is_selected(&self, namespace: &str, selector: &super::selector::Selector) -> bool {
-        self.object.namespace == namespace && selector.fits(&self.labels)
+    /// Which of its pods a selector in `namespace` matches. Live pods can have labels that their template lacks.
+    fn selection(&self, namespace: &str, selector: &Selector) -> Selection {
+        if self.object.namespace != namespace {
+            return Selection::None;
+        }
+        // The labels of a workload that is known only by its pods are those of the first pod.
+        if self.object.kind != Kind::Pod && selector.fits(&self.labels) {
+            return Selection::All;
+        }
+        match self.pods.iter().filter(|pod| selector.fits(&pod.labels())).count() {
+            0 => Selection::None,
+            count if count == self.pods.len() => Selection::All,
+            count => Selection::Some(count),
+        }
     }
+
+    /// Whether simulated requests reach its pods.
+    fn has_clients(&self) -> bool {
+        self.table.rows.iter().any(|row| row.key.starts_with("traffic.") || row.key == "router")
+    }
+}
+
+/// How many of a workload's pods a selector matches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Selection {
+    None,
+    Some(usize),
+    All,
+}
+
+/// The name of a container's image, without registry, path, tag and digest.
+fn image_name(container: At<'_>) -> &str {
+    let reference = container.text_at("image").unwrap_or_default().split('@').next().unwrap_or_default();
+    reference.rsplit('/').next().and_then(|name| name.split(':').next()).unwrap_or_default()
+}
+
+/// An RFC 3339 timestamp in seconds since the Unix epoch.
+fn timestamp(at: At<'_>) -> Option<u64> {
+    let time = humantime::parse_rfc3339_weak(at.text()?).ok()?;
+    Some(time.duration_since(std::time::UNIX_EPOCH).ok()?.as_secs())
 }

@@ -1,34 +1,56 @@
-//! Services and the pods behind them.
+//! Services: the workloads behind each, and what its ports are for.
 
-use super::App;
+use std::collections::BTreeMap;
+
+use super::lookup::Lookup;
+use super::{App, Selection};
 use crate::import::kinds::Kind;
+use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::selector::Selector;
 
-/// A Service and the apps whose pods it sends to.
+/// The port on which the API server calls a Service by default. Source: kubernetes/api `ServiceReference`.
+const DEFAULT_API_PORT: &str = "443";
+/// The ports on which webhooks usually accept the API server's TLS connections; an estimate.
+const WEBHOOK_PORTS: [&str; 3] = ["443", "8443", "9443"];
+/// Words in the names of ports that only monitoring systems connect to.
+const MONITORING_WORDS: [&str; 7] =
+    ["prometheus", "monitoring", "health", "healthz", "healthcheck", "profiling", "pprof"];
+/// Endings of the names of Services that only monitoring systems connect to.
+const MONITORING_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
+
+/// Who connects to a Service. A Service with several ports has the first of these that one of its ports has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::import) enum Purpose {
+    Clients,
+    Webhook,
+    AggregatedApi,
+    Monitoring,
+}
+
+/// A Service and the workloads whose pods it selects.
 #[derive(Clone, Debug)]
 pub(in crate::import) struct Service<'a> {
     pub(in crate::import) object: Object<'a>,
-    /// Which apps, in their order; several where versions of one stand side by side.
+    /// Indexes of the workloads, ascending. There are several if versions of an application run side by side.
     pub(in crate::import) apps: Vec<usize>,
+    pub(in crate::import) purpose: Purpose,
+    /// The target ports that clients use, as numbers or names.
+    pub(in crate::import) client_ports: Vec<&'a str>,
 }
 
 impl<'a> Service<'a> {
-    /// `spec.type`.
-    pub(in crate::import) fn door(&self) -> &'a str {
-        self.object.at.text_at("spec.type").unwrap_or("ClusterIP")
+    /// `spec.type`: `LoadBalancer`, `NodePort` or `ClusterIP`.
+    pub(in crate::import) fn kind(&self) -> &'a str {
+        self.object
+            .at
+            .text_at("spec.type")
+            .filter(|it| matches!(*it, "LoadBalancer" | "NodePort"))
+            .unwrap_or("ClusterIP")
     }
 
-    /// Whether users come through it: one of its ports is for more than measurements and admission.
-    pub(in crate::import) fn is_for_users(&self) -> bool {
-        const OTHERS: [&str; 7] =
-            ["metrics", "prometheus", "monitoring", "health", "webhook", "admission", "profiling"];
-        let other = |text: &str| OTHERS.iter().any(|word| text.contains(word));
-        let mut ports = self.object.at.list("spec.ports").peekable();
-        let port = ports.peek().is_none() || ports.any(|port| port.text_at("name").is_none_or(|name| !other(name)));
-        port && !["-metrics", "-webhook", "-admission", "-webhook-service"]
-            .iter()
-            .any(|end| self.object.name.ends_with(end))
+    pub(super) fn is_headless(&self) -> bool {
+        self.object.at.text_at("spec.clusterIP") == Some("None")
     }
 
     /// Whether one of its ports has this number.
@@ -37,15 +59,86 @@ impl<'a> Service<'a> {
     }
 }
 
-/// All Services that select pods of the files.
-pub(in crate::import) fn services<'a>(objects: &[Object<'a>], apps: &[App<'_>]) -> Vec<Service<'a>> {
-    let service = |object: &Object<'a>| {
+/// All Services that have a selector.
+pub(in crate::import) fn services<'a>(
+    objects: &[Object<'a>],
+    apps: &mut [App<'_>],
+    lookup: &Lookup<'a>,
+) -> Vec<Service<'a>> {
+    let api_calls = api_server_calls(lookup);
+    let mut services = Vec::new();
+    for object in objects.iter().filter(|object| object.kind == Kind::Service) {
         let selector = Selector::plain(object.at.get("spec.selector"));
         if selector.is_empty() || object.at.text_at("spec.type") == Some("ExternalName") {
-            return None;
+            continue;
         }
-        let found = (0..apps.len()).filter(|index| apps[*index].is_selected(object.namespace, &selector)).collect();
-        Some(Service { object: *object, apps: found })
-    };
-    objects.iter().filter(|object| object.kind == Kind::Service).filter_map(service).collect()
+        let mut selected = Vec::new();
+        for (index, app) in apps.iter_mut().enumerate() {
+            match app.selection(object.namespace, &selector) {
+                Selection::None => continue,
+                Selection::Some(count) => {
+                    let reason = format!(
+                        "Service `{}` selects only {count} of the pods, but is simulated as selecting all of them",
+                        object.name
+                    );
+                    app.table.lose("spec.selector", reason, object.at.spot());
+                }
+                Selection::All => {}
+            }
+            selected.push(index);
+        }
+        let calls = api_calls.get(&(object.namespace, object.name)).map_or(&[][..], Vec::as_slice);
+        let ports = object.at.list("spec.ports").map(|port| (purpose(object, port, calls), port));
+        let for_clients = ports.clone().filter(|(purpose, _)| *purpose == Purpose::Clients);
+        services.push(Service {
+            object: *object,
+            apps: selected,
+            purpose: ports.map(|(purpose, _)| purpose).min().unwrap_or(Purpose::Clients),
+            client_ports: for_clients.filter_map(|(_, it)| it.text_at("targetPort").or(it.text_at("port"))).collect(),
+        });
+    }
+    services
+}
+
+/// A Service port that the API server calls.
+#[derive(Clone, Copy, Debug)]
+struct ApiCall<'a> {
+    port: &'a str,
+    purpose: Purpose,
+}
+
+/// The API server's calls, by the namespace and name of the Service.
+fn api_server_calls<'a>(lookup: &Lookup<'a>) -> BTreeMap<(&'a str, &'a str), Vec<ApiCall<'a>>> {
+    let configurations = lookup.all("MutatingWebhookConfiguration").chain(lookup.all("ValidatingWebhookConfiguration"));
+    let admission = configurations.flat_map(|object| object.at.list("webhooks"));
+    let conversion = lookup.all("CustomResourceDefinition").filter_map(|it| it.at.get("spec.conversion.webhook"));
+    let webhooks =
+        admission.chain(conversion).filter_map(|it| Some((it.get("clientConfig.service")?, Purpose::Webhook)));
+    let apis = lookup.all("APIService").filter_map(|it| Some((it.at.get("spec.service")?, Purpose::AggregatedApi)));
+    let mut calls: BTreeMap<_, Vec<ApiCall<'a>>> = BTreeMap::new();
+    for (service, purpose) in webhooks.chain(apis) {
+        let key = (service.text_at("namespace").unwrap_or("default"), service.text_at("name").unwrap_or_default());
+        let port = service.text_at("port").unwrap_or(DEFAULT_API_PORT);
+        calls.entry(key).or_default().push(ApiCall { port, purpose });
+    }
+    calls
+}
+
+fn purpose(service: &Object<'_>, port: At<'_>, calls: &[ApiCall<'_>]) -> Purpose {
+    let number = port.text_at("port").unwrap_or_default();
+    if let Some(call) = calls.iter().find(|call| call.port == number) {
+        return call.purpose;
+    }
+    let names = [port.text_at("name"), port.text_at("targetPort")].into_iter().flatten();
+    let is_monitoring = |word: &str| word.contains("metrics") || MONITORING_WORDS.contains(&word);
+    if names.clone().flat_map(|name| name.split('-')).any(is_monitoring)
+        || MONITORING_SUFFIXES.iter().any(|suffix| service.name.ends_with(suffix))
+    {
+        return Purpose::Monitoring;
+    }
+    // Operators often create their webhook configuration at run time, so that it is not among the manifests.
+    let is_internal = matches!(service.at.text_at("spec.type"), None | Some("ClusterIP"));
+    let is_named_webhook =
+        names.chain([service.name]).any(|name| name.contains("webhook") || name.contains("admission"));
+    if is_internal && is_named_webhook && WEBHOOK_PORTS.contains(&number) { Purpose::Webhook } else { Purpose::Clients }
 }

@@ -2,7 +2,9 @@
 
 mod apps;
 mod cluster;
+mod entries;
 mod forms;
+mod pods;
 mod users;
 
 use super::{Files, Imported, Options, Wanted, import};
@@ -21,6 +23,22 @@ fn imported_with(text: &str, options: &Options) -> Imported {
 fn value(found: &Imported, header: &str, key: &str) -> Option<String> {
     let rows = found.tables.iter().filter(|table| table.header == header).flat_map(|table| &table.rows);
     rows.into_iter().find(|row| row.key == key).map(|row| row.value.clone())
+}
+
+/// The value of a key of `[app.web]`, or `unset`.
+fn of_web(text: &str, key: &str) -> String {
+    value(&imported(text), "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
+}
+
+/// A document in flow style; `rest` holds its other top-level fields.
+fn object(api: &str, kind: &str, metadata: &str, rest: &str) -> String {
+    format!("---\n{{apiVersion: {api}, kind: {kind}, metadata: {{{metadata}}}, {rest}}}\n")
+}
+
+/// Whether a key of `[app.web]` has an assumed value.
+fn is_assumed(found: &Imported, key: &str) -> bool {
+    let mut rows = found.tables.iter().filter(|table| table.header == "[app.web]").flat_map(|table| &table.rows);
+    rows.any(|row| row.key == key && matches!(row.origin, super::sheet::Origin::Guessed(_)))
 }
 
 /// Whether a field was noted as lost.

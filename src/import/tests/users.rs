@@ -27,13 +27,12 @@ fn annotations_choose_the_balancer() {
         preset(&format!("{TYPE}: external, service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: ip")),
         "\"nlb-ip\""
     );
-    assert_eq!(preset("a: b"), "\"elb-classic\"");
+    assert_eq!(preset("a: b"), "\"generic\"");
 }
 
 #[test]
 fn without_annotations_the_cloud_chooses_the_balancer() {
-    for (provider, preset) in [("gce", "google"), ("azure", "azure"), ("aws", "elb-classic"), ("metal", "elb-classic")]
-    {
+    for (provider, preset) in [("gce", "google"), ("azure", "azure"), ("aws", "elb-classic"), ("metal", "generic")] {
         let node = format!(
             "---\napiVersion: v1\nkind: Node\nmetadata: {{name: a}}\nspec: {{providerID: '{provider}://x/y'}}\n"
         );
@@ -75,6 +74,7 @@ fn a_variable_that_names_a_service_is_a_call_and_its_value_stays_unsaid() {
             Some("{ from = \"app:shop\", rps = 10 }".to_owned()),
             "{calls}"
         );
+        assert!(is_assumed(&found, "traffic.shop"));
         assert!(!found.scenario.contains("secret") && !found.json().to_string().contains("secret"));
     }
     for other in ["name: KIND, value: web", "name: X, value: 'web:99'", "name: WEB_ADDR, value: 'my-web:3550'"] {

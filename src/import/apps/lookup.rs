@@ -1,0 +1,44 @@
+//! An index of the input's objects by kind and name.
+
+use std::collections::BTreeMap;
+
+use crate::import::objects::Object;
+
+/// Finds the objects that other objects refer to. Kinds are spelled as in the API.
+#[derive(Debug)]
+pub(in crate::import) struct Lookup<'a> {
+    by_kind: BTreeMap<&'a str, BTreeMap<&'a str, Vec<Object<'a>>>>,
+}
+
+impl<'a> Lookup<'a> {
+    pub(in crate::import) fn new(objects: &[Object<'a>]) -> Lookup<'a> {
+        let mut by_kind: BTreeMap<&str, BTreeMap<&str, Vec<Object<'a>>>> = BTreeMap::new();
+        for object in objects {
+            by_kind.entry(object.word).or_default().entry(object.name).or_default().push(*object);
+        }
+        Lookup { by_kind }
+    }
+
+    /// Every object of a kind, in the order of their names.
+    pub(super) fn all<'s>(&'s self, kind: &str) -> impl Iterator<Item = Object<'a>> + use<'s, 'a> {
+        self.by_kind.get(kind).into_iter().flat_map(BTreeMap::values).flatten().copied()
+    }
+
+    /// A namespaced object.
+    pub(super) fn get(&self, kind: &str, namespace: &str, name: &str) -> Option<Object<'a>> {
+        self.by_kind.get(kind)?.get(name)?.iter().find(|object| object.namespace == namespace).copied()
+    }
+
+    /// A cluster-scoped object.
+    pub(super) fn global(&self, kind: &str, name: &str) -> Option<Object<'a>> {
+        self.by_kind.get(kind)?.get(name)?.first().copied()
+    }
+
+    /// The StorageClass or IngressClass that one of `annotations` marks as the default. Of several, the newest wins.
+    /// Sources: kubernetes `pkg/volume/util/storageclass.go`, `plugin/pkg/admission/network/defaultingressclass`.
+    pub(super) fn default_class(&self, kind: &str, annotations: &[&str]) -> Option<Object<'a>> {
+        let is_default = |class: &Object<'_>| annotations.iter().any(|name| class.annotation(name) == Some("true"));
+        let created = |class: &Object<'a>| class.at.text_at("metadata.creationTimestamp");
+        self.all(kind).filter(is_default).min_by_key(|class| std::cmp::Reverse(created(class)))
+    }
+}

@@ -1,0 +1,136 @@
+//! A workload's probes, and the start-up time that they measured on its live pods.
+
+use super::{App, timestamp};
+use crate::import::node::{At, Spot};
+use crate::import::objects::Object;
+use crate::import::sheet::seconds;
+
+/// A pod that became Ready later than this after its container started, and later than its probes allow for, is taken
+/// to have recovered from a failure instead. In seconds; an estimate.
+const LONGEST_START_UP: u64 = 600;
+/// The default of a scenario's `start_up`; an estimate for a small web server.
+const ASSUMED_START_UP: &str = "{ uniform = [\"500ms\", \"2s\"] }";
+
+/// The timing of a probe, in seconds and counts.
+#[derive(Clone, Copy, Debug)]
+struct Probe<'a> {
+    at: At<'a>,
+    initial_delay: u64,
+    period: u64,
+    successes: u64,
+    failures: u64,
+}
+
+impl<'a> Probe<'a> {
+    /// A pod is Ready once all its containers are, so the slowest probe of a kind stands for the pod.
+    fn slowest(app: &App<'a>, field: &str) -> Option<Probe<'a>> {
+        let probes = app.containers().filter_map(|container| container.key(field)).map(Probe::new);
+        probes.max_by_key(|probe| probe.initial_delay + probe.period * probe.successes)
+    }
+
+    /// Source of the defaults: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_Probe`.
+    fn new(at: At<'a>) -> Probe<'a> {
+        let number = |field, default| given(at, field).unwrap_or(default).min(i32::MAX as u64);
+        Probe {
+            at,
+            initial_delay: number("initialDelaySeconds", 0),
+            period: number("periodSeconds", 10),
+            successes: number("successThreshold", 1),
+            failures: number("failureThreshold", 3),
+        }
+    }
+
+    /// The earliest time after the container's start at which the probe can reach its failure threshold.
+    const fn patience(self) -> u64 {
+        self.initial_delay + self.period * (self.failures - 1)
+    }
+
+    /// The probe as an inline table with the keys that differ from the defaults.
+    fn to_toml(self) -> String {
+        let time = |field| given(self.at, field).map(seconds);
+        let count = |field| given(self.at, field).map(|count| count.min(1000).to_string());
+        let keys = [
+            ("initial_delay", (self.initial_delay > 0).then(|| seconds(self.initial_delay))),
+            ("period", time("periodSeconds")),
+            ("timeout", time("timeoutSeconds")),
+            ("success_threshold", count("successThreshold")),
+            ("failure_threshold", count("failureThreshold")),
+        ];
+        let parts: Vec<String> = keys.into_iter().filter_map(|(key, it)| Some(format!("{key} = {}", it?))).collect();
+        if parts.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", parts.join(", ")) }
+    }
+}
+
+/// A field of a probe. Zero stands for the default.
+fn given(probe: At<'_>, field: &str) -> Option<u64> {
+    probe.count_at(field).filter(|count| *count > 0)
+}
+
+/// Bounds on the time from a container's start until it serves, in seconds.
+#[derive(Clone, Copy, Debug)]
+struct StartUp {
+    least: u64,
+    most: u64,
+    /// The pod condition that the bounds come from.
+    spot: Spot,
+}
+
+/// Sets `readiness`, `liveness`, `startup` and `start_up` once the workload has its clients.
+pub(in crate::import) fn rows(app: &mut App<'_>) {
+    let [readiness, liveness, startup] =
+        ["readinessProbe", "livenessProbe", "startupProbe"].map(|field| Probe::slowest(app, field));
+    let measured = measure(&app.pods, readiness, startup);
+    // A startup probe suspends the liveness probe until the container has started.
+    let restarts = if startup.is_some() { "startup" } else { "liveness" };
+    for (key, probe) in [("readiness", readiness), ("liveness", liveness), ("startup", startup)] {
+        let Some(probe) = probe else { continue };
+        // A simulated container fails every probe until it serves. The real one survived its slow start.
+        match measured.filter(|start_up| key == restarts && start_up.most > probe.patience()) {
+            Some(start_up) => app.table.guessed(
+                key,
+                Probe { initial_delay: start_up.most, ..probe }.to_toml(),
+                "initial delay raised to `start_up`, because the live pods pass this probe before they are Ready",
+            ),
+            None => app.table.taken(key, probe.to_toml(), probe.at.spot()),
+        }
+    }
+    match measured {
+        Some(StartUp { least, most, spot }) => {
+            app.table.taken("start_up", format!("{{ uniform = [{}, {}] }}", seconds(least), seconds(most)), spot);
+        }
+        None if app.has_clients() => {
+            let reason = "manifests do not specify start-up times; live pods with a readiness probe show them";
+            app.table.guessed("start_up", ASSUMED_START_UP, reason);
+        }
+        None => {}
+    }
+}
+
+/// The start-up time of the median live pod. Without a probe, a pod is Ready before it serves and shows nothing.
+fn measure(pods: &[Object<'_>], readiness: Option<Probe<'_>>, startup: Option<Probe<'_>>) -> Option<StartUp> {
+    let last = readiness.or(startup)?;
+    let allowed = last.initial_delay + startup.map_or(0, Probe::patience);
+    let mut samples: Vec<(u64, Spot)> = pods.iter().filter_map(time_to_ready).collect();
+    samples.retain(|(time, _)| *time <= LONGEST_START_UP + allowed);
+    samples.sort();
+    let (time, spot) = *samples.get(samples.len() / 2)?;
+    // The container began to serve within one period before the first of the successes that made it Ready.
+    // Timestamps have whole seconds, so a time of 0 means less than 1 s.
+    let most = time.saturating_sub(last.period * (last.successes - 1)).max(1);
+    let least = most.saturating_sub(last.period);
+    // If the very first probe passed, the container may have served at any time before it.
+    Some(StartUp { least: if least < last.initial_delay { 0 } else { least }, most, spot })
+}
+
+/// Seconds from the start of a pod's containers until all were ready, and the location of that condition.
+fn time_to_ready(pod: &Object<'_>) -> Option<(u64, Spot)> {
+    // Unlike `Ready`, `ContainersReady` does not wait for readiness gates.
+    let condition = |kind| pod.at.list("status.conditions").find(|it| it.text_at("type") == Some(kind));
+    let ready = condition("ContainersReady").or_else(|| condition("Ready"));
+    let ready = ready.filter(|it| it.text_at("status") == Some("True"))?.key("lastTransitionTime")?;
+    let containers = pod.at.list("status.containerStatuses");
+    let starts = containers.clone().filter_map(|it| timestamp(it.get("state.running.startedAt")?));
+    let has_restarted = containers.filter_map(|it| it.count_at("restartCount")).any(|count| count > 0);
+    let started = if has_restarted { starts.max() } else { starts.min() }?;
+    Some((timestamp(ready)?.checked_sub(started)?, ready.spot()))
+}

@@ -1,0 +1,96 @@
+//! The CPU and memory that the scheduler reserves for a pod.
+
+use super::App;
+use super::lookup::Lookup;
+use crate::import::node::At;
+use crate::import::quantity::{mebibytes, millicores};
+
+/// A resource that the simulated scheduler accounts for.
+#[derive(Clone, Copy, Debug)]
+enum Resource {
+    Cpu,
+    Memory,
+}
+
+impl Resource {
+    /// Its key, both in a manifest and in a scenario.
+    const fn key(self) -> &'static str {
+        match self {
+            Resource::Cpu => "cpu",
+            Resource::Memory => "memory",
+        }
+    }
+
+    /// Its amount in the resource list at `path`, in millicores or MiB.
+    fn amount(self, at: At<'_>, path: &str) -> Option<u32> {
+        let text = at.get(path)?.key(self.key())?.text()?;
+        match self {
+            Resource::Cpu => millicores(text),
+            Resource::Memory => mebibytes(text),
+        }
+    }
+
+    /// The request in `resources`, which defaults to the limit.
+    fn requested_by(self, owner: At<'_>) -> Option<u32> {
+        self.amount(owner, "resources.requests").or_else(|| self.amount(owner, "resources.limits"))
+    }
+}
+
+/// Sets `cpu` and `memory`.
+pub(super) fn rows(app: &mut App<'_>, lookup: &Lookup<'_>) {
+    for resource in [Resource::Cpu, Resource::Memory] {
+        if app.containers().next().is_none() {
+            // A custom resource has no containers; operators read its top-level `resources`.
+            if let Some((amount, at)) = resource.requested_by(app.pod).zip(app.pod.key("resources")) {
+                app.table.taken(resource.key(), amount, at.spot());
+            }
+            continue;
+        }
+        let default = container_default(resource, app.object.namespace, lookup);
+        // Admission can add containers or raise requests, and will do the same to a replacement pod.
+        let live = app.pods.iter().filter_map(|pod| pod.at.key("spec"));
+        let (amount, pod) = live.fold((pod_request(resource, app.pod, default), app.pod), |largest, pod| {
+            Some((pod_request(resource, pod, default), pod)).filter(|own| own.0 > largest.0).unwrap_or(largest)
+        });
+        let declared = pod.key("resources").or_else(|| pod.list("containers").find_map(|it| it.key("resources")));
+        app.table.taken(resource.key(), amount, declared.unwrap_or(pod).spot());
+    }
+}
+
+/// The effective request of a pod spec. `default` is the request of a container that declares none.
+///
+/// Sources: kubernetes `staging/src/k8s.io/component-helpers/resource/helpers.go`, `PodRequests`;
+/// `pkg/apis/core/v1/defaults.go`, `defaultPodRequests`.
+fn pod_request(resource: Resource, pod: At<'_>, default: Option<u32>) -> u32 {
+    let request = |container: At<'_>| resource.requested_by(container).or(default).unwrap_or(0);
+    // An init container runs beside the native sidecars that are declared before it.
+    let (mut sidecars, mut initializing) = (0_u32, 0_u32);
+    for container in pod.list("initContainers") {
+        let total = sidecars.saturating_add(request(container));
+        initializing = initializing.max(total);
+        if container.text_at("restartPolicy") == Some("Always") {
+            sidecars = total;
+        }
+    }
+    let running = pod.list("containers").map(request).fold(sidecars, u32::saturating_add);
+    let mut containers = pod.list("containers").chain(pod.list("initContainers"));
+    let pod_level = match containers.any(|container| resource.requested_by(container).is_some()) {
+        true => resource.amount(pod, "resources.requests"),
+        false => resource.requested_by(pod),
+    };
+    let overhead = resource.amount(pod, "overhead").unwrap_or(0);
+    pod_level.unwrap_or(running.max(initializing)).saturating_add(overhead)
+}
+
+/// The request that a LimitRange gives to a container without one. Kubernetes does not define which of several
+/// LimitRanges applies, so this is the largest.
+///
+/// Source: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_LimitRangeItem`.
+fn container_default(resource: Resource, namespace: &str, lookup: &Lookup<'_>) -> Option<u32> {
+    let ranges = lookup.all("LimitRange").filter(|range| range.namespace == namespace);
+    ranges
+        .flat_map(|range| range.at.list("spec.limits"))
+        .filter(|item| item.text_at("type") == Some("Container"))
+        .filter_map(|item| ["defaultRequest", "default", "max", "min"].iter().find_map(|it| resource.amount(item, it)))
+        .max()
+}

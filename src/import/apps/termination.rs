@@ -1,0 +1,169 @@
+//! How a workload's pods stop: the preStop hook of the serving container, the grace period and SIGTERM.
+
+use super::hook_events::HookEvents;
+use super::hooks::{Hook, hook};
+use super::lookup::Lookup;
+use super::services::Service;
+use super::{App, image_name, mesh};
+use crate::base::Version;
+use crate::import::message::{Message, code};
+use crate::import::node::At;
+use crate::import::sheet::{Origin, seconds};
+
+/// The first minor version that enables the `sleep` action by default. Source: KEP-3960.
+const SLEEP_ACTION_MINOR: u16 = 30;
+/// How long CoreDNS keeps answering after SIGTERM, in seconds.
+/// Source: kubernetes `cmd/kubeadm/app/phases/addons/dns/manifests.go`, `lameduck 5s`.
+const COREDNS_LAMEDUCK: u64 = 5;
+/// Images that finish in-flight requests when they stop. Source: the STOPSIGNAL of the official images' Dockerfiles.
+const GRACEFUL_IMAGES: [&str; 5] = ["nginx", "httpd", "haproxy", "caddy", "traefik"];
+
+/// What decides whether a hook works.
+pub(in crate::import) struct Context<'c, 'a> {
+    pub(in crate::import) lookup: &'c Lookup<'a>,
+    /// The Kubernetes version before the upgrade.
+    pub(in crate::import) version: Version,
+    /// Formats a location as `FILE:LINE`.
+    pub(in crate::import) place: &'c dyn Fn(At<'_>) -> String,
+}
+
+/// A container's preStop hook.
+#[derive(Clone, Copy)]
+struct PreStop<'a> {
+    hook: Hook,
+    /// The hook in the manifest, or the Event that shows it failing.
+    at: At<'a>,
+}
+
+/// Sets `pre_stop`, `grace` and `on_sigterm` once the workloads have their clients. Returns a warning for each hook
+/// that does not delay SIGTERM.
+pub(in crate::import) fn rows<'a>(
+    apps: &mut [App<'a>],
+    services: &[Service<'a>],
+    context: &Context<'_, 'a>,
+) -> Vec<Message> {
+    let events = HookEvents::new(context.lookup);
+    let mut ports: Vec<Vec<&str>> = vec![Vec::new(); apps.len()];
+    for service in services {
+        service.apps.iter().for_each(|index| ports[*index].extend(&service.client_ports));
+    }
+    let mut warnings = Vec::new();
+    for (app, ports) in apps.iter_mut().zip(ports) {
+        let servers = servers(app, &ports);
+        let hooks = servers.iter().map(|container| (*container, pre_stop(app, *container, &events, context)));
+        let delay = |(_, pre_stop): &(At<'_>, Option<PreStop<'_>>)| pre_stop.map_or(0, |it| it.hook.millis());
+        // Requests fail once the first server stops. Without requests, only the time until the pod is gone matters.
+        let decisive = if app.has_clients() { hooks.min_by_key(delay) } else { hooks.max_by_key(delay) };
+        let grace = app.pod.count_at("terminationGracePeriodSeconds");
+        match decisive {
+            Some((_, Some(pre_stop))) => {
+                hook_rows(app, pre_stop, grace);
+                warnings.extend(warning(app, pre_stop, context));
+            }
+            Some((container, None)) if is_lame_duck(app, container, context.lookup) => {
+                let reason =
+                    "CoreDNS keeps answering after SIGTERM for its `lameduck` period, as kubeadm configures it";
+                app.table.guessed("pre_stop", seconds(COREDNS_LAMEDUCK), reason);
+            }
+            Some((_, None)) | None => {}
+        }
+        if let Some((count, at)) = grace.zip(app.pod.key("terminationGracePeriodSeconds")) {
+            app.table.taken("grace", seconds(count), at.spot());
+        }
+        if app.has_clients() {
+            on_sigterm(app, &servers);
+        }
+    }
+    warnings
+}
+
+/// The containers that listen on one of the Services' target ports or, if that is not known, all that could.
+/// Native sidecars stop after these, and a mesh proxy has its own `sidecar` row.
+fn servers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<At<'a>> {
+    let mut containers: Vec<At<'a>> = app.pod.list("containers").collect();
+    if !containers.iter().all(mesh::is_proxy) {
+        containers.retain(|container| !mesh::is_proxy(container));
+    }
+    let listens = |container: &At<'_>| {
+        let declared = container.list("ports").flat_map(|port| [port.text_at("containerPort"), port.text_at("name")]);
+        declared.flatten().any(|port| ports.contains(&port))
+    };
+    if containers.iter().any(listens) {
+        containers.retain(listens);
+    }
+    containers
+}
+
+fn pre_stop<'a>(
+    app: &App<'a>,
+    container: At<'a>,
+    events: &HookEvents<'a>,
+    context: &Context<'_, 'a>,
+) -> Option<PreStop<'a>> {
+    let at = container.get("lifecycle.preStop")?;
+    // The API server stores the `sleep` action only if its feature gate is enabled.
+    let supports_sleep = context.version.at_least(1, SLEEP_ACTION_MINOR) || app.object.at.get("metadata.uid").is_some();
+    let no_delay = |reason, at| PreStop { hook: Hook::NoDelay { reason }, at };
+    Some(match hook(at) {
+        Hook::Sleeps { native: true, .. } if !supports_sleep => {
+            no_delay("uses the `sleep` action, which needs Kubernetes 1.30 or later", at)
+        }
+        hook @ (Hook::Sleeps { native: true, .. } | Hook::NoDelay { .. }) => PreStop { hook, at },
+        hook @ (Hook::Sleeps { native: false, .. } | Hook::Estimated { .. }) => events
+            .failure(app, container, context.lookup)
+            .map_or(PreStop { hook, at }, |event| no_delay("fails, according to a FailedPreStopHook event", event)),
+    })
+}
+
+/// `grace` is in seconds.
+fn hook_rows(app: &mut App<'_>, PreStop { hook, at }: PreStop<'_>, grace: Option<u64>) {
+    if grace == Some(0) {
+        let reason = "terminationGracePeriodSeconds is 0, so the hook has no time to run";
+        return app.table.lose("lifecycle.preStop", reason, at.spot());
+    }
+    let (millis, origin) = match hook {
+        Hook::Sleeps { .. } | Hook::NoDelay { .. } => (hook.millis(), Origin::Taken(at.spot())),
+        // The author expects the hook to fit into the grace period, so an estimate takes at most half of it.
+        Hook::Estimated { millis, reason } => {
+            (grace.map_or(millis, |count| millis.min(count.saturating_mul(500))), Origin::guess(reason))
+        }
+    };
+    let value = if millis.is_multiple_of(1000) { seconds(millis / 1000) } else { format!("\"{millis}ms\"") };
+    app.table.row("pre_stop", value, origin);
+    if matches!(hook, Hook::Sleeps { native: true, .. }) {
+        app.table.taken("pre_stop_kind", "\"sleep\"", at.spot());
+    }
+}
+
+fn warning(app: &App<'_>, pre_stop: PreStop<'_>, context: &Context<'_, '_>) -> Option<Message> {
+    let Hook::NoDelay { reason } = pre_stop.hook else { return None };
+    let object = &app.object;
+    let text = format!(
+        "the preStop hook of {} {}/{} does not keep the pod serving: it {reason}",
+        object.word, object.namespace, object.name
+    );
+    let help = "sleep first: use `sleep: {seconds: 10}` on Kubernetes 1.30 or later, or `exec: {command: [sleep, \
+        \"10\"]}` if the image contains `sleep`";
+    app.has_clients().then(|| Message::warning(code::DOUBTFUL, (context.place)(pre_stop.at), text).help(help))
+}
+
+/// Whether the container is CoreDNS, unless its Corefile is in the input and has no `lameduck` period.
+fn is_lame_duck(app: &App<'_>, container: At<'_>, lookup: &Lookup<'_>) -> bool {
+    let corefile = |volume: At<'_>| {
+        let config = lookup.get("ConfigMap", app.object.namespace, volume.text_at("configMap.name")?)?;
+        config.at.text_at("data.Corefile")
+    };
+    image_name(container).contains("coredns")
+        && app.pod.list("volumes").find_map(corefile).is_none_or(|text| text.contains("lameduck"))
+}
+
+fn on_sigterm(app: &mut App<'_>, servers: &[At<'_>]) {
+    let is_graceful = |container: &At<'_>| GRACEFUL_IMAGES.contains(&image_name(*container));
+    if app.table.has("router") || !servers.is_empty() && servers.iter().all(is_graceful) {
+        app.table.guessed("on_sigterm", "\"close-idle\"", "this server is known to shut down gracefully");
+    } else {
+        let reason =
+            "manifests do not specify SIGTERM handling; set \"drain\" if the process finishes in-flight requests";
+        app.table.guessed("on_sigterm", "\"exit\"", reason);
+    }
+}

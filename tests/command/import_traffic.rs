@@ -1,0 +1,65 @@
+//! Verdicts on manifests whose clients and load balancers the import has to assume.
+
+use std::process::Command;
+
+const PROBE: &str = "readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 5},";
+const HOOK: &str = "lifecycle: {preStop: {exec: {command: [sleep, '10']}}},";
+
+/// A Deployment with a PodDisruptionBudget and a Service. `container` holds further fields of its container.
+fn workload(name: &str, replicas: u32, service_type: &str, container: &str) -> String {
+    format!(
+        "---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{name: {name}}}
+spec:
+  replicas: {replicas}
+  selector: {{matchLabels: {{app: {name}}}}}
+  template:
+    metadata: {{labels: {{app: {name}}}}}
+    spec: {{containers: [{{{container} name: main, image: shop/{name}}}]}}
+---
+apiVersion: v1
+kind: Service
+metadata: {{name: {name}}}
+spec: {{type: {service_type}, selector: {{app: {name}}}, ports: [{{port: 80}}]}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {{name: {name}}}
+spec: {{maxUnavailable: 1, selector: {{matchLabels: {{app: {name}}}}}}}
+"
+    )
+}
+
+fn assert_exit_code(manifests: &str, strategy: &str, expected: i32) {
+    let folder = tempfile::tempdir().expect("a temporary directory can be created");
+    std::fs::write(folder.path().join("all.yaml"), manifests).expect("the directory is writable");
+    let output = Command::new(env!("CARGO_BIN_EXE_rollproof"))
+        .args(["run", "all.yaml", "--no-out", "--to", "1.34", "--strategy", strategy])
+        .current_dir(folder.path())
+        .output()
+        .expect("rollproof starts");
+    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert_eq!(output.status.code(), Some(expected), "{strategy}: {stdout}{stderr}");
+}
+
+#[test]
+fn an_unidentified_load_balancer_does_not_refute_a_sound_workload() {
+    for strategy in ["eks-managed", "kops", "kubeadm"] {
+        assert_exit_code(&workload("web", 3, "LoadBalancer", &format!("{PROBE}{HOOK}")), strategy, 0);
+    }
+}
+
+#[test]
+fn an_unidentified_load_balancer_hides_neither_a_missing_hook_nor_a_missing_probe() {
+    for container in [PROBE, HOOK] {
+        assert_exit_code(&workload("web", 3, "LoadBalancer", container), "eks-managed", 1);
+    }
+}
+
+#[test]
+fn a_backend_whose_callers_are_unknown_refutes_the_upgrade() {
+    let front = workload("web", 3, "LoadBalancer", &format!("{PROBE}{HOOK}"));
+    assert_exit_code(&(front + &workload("stock", 1, "ClusterIP", PROBE)), "kubeadm", 1);
+}
