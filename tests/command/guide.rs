@@ -17,6 +17,15 @@ const README: &str = include_str!("../../README.md");
 const READERS_PLAN: &str =
     "schema = 1\ncluster.version = { from = '1.14.10', to = '1.15.7' }\nstrategy.name = 'kops-1.15'\n";
 
+/// Stands for kubectl with a cluster that contains the objects of `manifests/web.yaml`.
+const KUBECTL: &str = r#"#!/bin/sh
+case $1 in
+version) echo '{"serverVersion": {"gitVersion": "v1.33.0"}}' ;;
+api-resources) echo 'pods v1 true Pod' ;;
+*) printf 'apiVersion: v1\nkind: List\nitems:\n-\n' && sed 's/^/  /; s/^  ---/-/' manifests/web.yaml ;;
+esac
+"#;
+
 /// A fenced code block.
 struct Block<'a> {
     language: &'a str,
@@ -63,7 +72,7 @@ impl Workspace {
         workspace.write("manifests/web.yaml", &manifest);
         workspace.write("plans/upgrade.toml", READERS_PLAN);
         // The stub comes first on PATH, so no example can reach a real cluster.
-        let kubectl = workspace.write("bin/kubectl", "#!/bin/sh\ncat manifests/web.yaml\n");
+        let kubectl = workspace.write("bin/kubectl", KUBECTL);
         fs::set_permissions(kubectl, fs::Permissions::from_mode(0o755)).expect("the stub is executable");
         symlink(env!("CARGO_BIN_EXE_rollproof"), workspace.0.path().join("bin/rollproof")).expect("a symbolic link");
         workspace
@@ -84,6 +93,7 @@ impl Workspace {
             .current_dir(self.0.path())
             .env_clear()
             .env("PATH", path)
+            .env("KUBECONFIG", self.0.path().join("kubeconfig"))
             // Slurm and Kubernetes set these for the sharding recipes.
             .envs([("SLURM_ARRAY_TASK_ID", "1"), ("JOB_COMPLETION_INDEX", "1")])
             .output()

@@ -9,6 +9,8 @@ mod common;
 mod bad_inputs;
 mod baseline;
 mod cli;
+mod context;
+mod damaged_input;
 mod everyday;
 mod formats;
 mod guide;

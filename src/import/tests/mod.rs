@@ -2,6 +2,7 @@
 
 mod apps;
 mod cluster;
+mod damage;
 mod entries;
 mod forms;
 mod pods;
