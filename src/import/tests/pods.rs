@@ -128,7 +128,13 @@ fn a_bound_volume_restricts_its_pod_by_its_node_affinity_alone() {
 fn a_budget_without_a_rule_blocks_and_one_without_a_selector_protects_nothing() {
     let pdb = |api: &str, spec: &str| {
         of_web(
-            &(deployment("", "") + &object(api, "PodDisruptionBudget", "name: b", &format!("spec: {{{spec}}}"))),
+            &(deployment("", "")
+                + &object(
+                    api,
+                    "PodDisruptionBudget",
+                    "name: b",
+                    &format!("spec: {{{spec}}}, status: {{observedGeneration: 1}}"),
+                )),
             "pdb",
         )
     };
