@@ -42,7 +42,7 @@ impl Exemption {
             Exemption::NodeAgent => "this DaemonSet serves only its own node",
             Exemption::AddOn => "this cluster add-on does not serve application requests",
             Exemption::ReplicatedStore => {
-                "clients of a headless StatefulSet fail over between its pods, and its PodDisruptionBudget keeps one Ready"
+                "clients of a headless StatefulSet fail over, and its PodDisruptionBudget keeps a pod Ready"
             }
         }
     }

@@ -140,8 +140,10 @@ fn only_an_unidentified_load_balancer_is_an_assumption() {
 fn an_alb_has_the_targets_and_checks_that_its_ingress_asks_for() {
     let (node_port, class) = (service(", type: NodePort"), "ingressClassName: alb");
     assert_eq!(balancer(&[&node_port, &ingress("", class)]), "preset=alb");
-    let annotations = "alb.ingress.kubernetes.io/target-type: ip, alb.ingress.kubernetes.io/healthcheck-interval-seconds: '5', \
-        alb.ingress.kubernetes.io/target-group-attributes: 'stickiness.enabled=true,deregistration_delay.timeout_seconds=30'";
+    let annotations = "alb.ingress.kubernetes.io/target-type: ip, \
+        alb.ingress.kubernetes.io/healthcheck-interval-seconds: '5', \
+        alb.ingress.kubernetes.io/target-group-attributes: \
+        'stickiness.enabled=true,deregistration_delay.timeout_seconds=30'";
     assert_eq!(balancer(&[&node_port, &ingress(annotations, class)]), "preset=alb-ip interval=5s draining=30s");
 }
 
@@ -172,10 +174,12 @@ fn aws_services_get_the_checks_draining_and_gates_that_they_ask_for() {
         "preset=nlb-local external_traffic_policy=Local"
     );
     let classic = format!(
-        "{AWS}-healthcheck-unhealthy-threshold: '2', {AWS}-connection-draining-enabled: 'true', {AWS}-connection-draining-timeout: '60'"
+        "{AWS}-healthcheck-unhealthy-threshold: '2', {AWS}-connection-draining-enabled: 'true', \
+         {AWS}-connection-draining-timeout: '60'"
     );
     assert_eq!(of(classic, "", ""), "preset=elb-classic unhealthy_threshold=2 on_down=keep draining=60s");
-    let gated = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: default, labels: {elbv2.k8s.aws/pod-readiness-gate-inject: enabled}}}\n";
+    let gated = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: default, \
+        labels: {elbv2.k8s.aws/pod-readiness-gate-inject: enabled}}}\n";
     assert_eq!(of(format!("{AWS}-type: nlb-ip"), "", gated), "preset=nlb-ip readiness_gate=true");
     assert_eq!(of(format!("{AWS}-type: nlb"), "", gated), "preset=nlb");
 }
