@@ -1,19 +1,19 @@
-//! Dense ids, and vectors that only the right id may index.
+//! Typed integer IDs, and vectors that can be indexed only by the matching ID type.
 
 use std::marker::PhantomData;
 use std::ops::{Index, IndexMut};
 
 use super::room::push_long;
 
-/// A dense index with a type of its own.
+/// A typed index into a vector. IDs are dense: they are assigned consecutively from 0.
 pub trait Id: Copy {
-    /// The id with this index.
+    /// Creates the ID that refers to position `index`.
     fn from_index(index: usize) -> Self;
-    /// Its index.
+    /// Returns the vector position that this ID refers to.
     fn index(self) -> usize;
 }
 
-/// Declares id types over `u32`, so that a node cannot be taken for a pod.
+/// Declares `u32` newtypes that implement `Id`, so that a node ID cannot be passed where a pod ID is expected.
 #[macro_export]
 macro_rules! ids {
     ($($(#[$doc:meta])* $name:ident),+ $(,)?) => {$(
@@ -35,7 +35,7 @@ macro_rules! ids {
     )+};
 }
 
-/// A vector indexed by `I` alone.
+/// A vector that can be indexed only by the ID type `I`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdVec<I, T> {
     items: Vec<T>,
@@ -43,52 +43,53 @@ pub struct IdVec<I, T> {
 }
 
 impl<I: Id, T> IdVec<I, T> {
-    /// An empty vector.
+    /// Creates an empty vector.
     pub const fn new() -> Self {
         IdVec { items: Vec::new(), id: PhantomData }
     }
-    /// An empty vector with room for `n` items.
+    /// Creates an empty vector with capacity for `n` items.
     pub fn with_capacity(n: usize) -> Self {
         IdVec { items: Vec::with_capacity(n), id: PhantomData }
     }
-    /// Appends an item and returns its id.
+    /// Appends an item and returns its ID.
     pub fn push(&mut self, item: T) -> I {
         let id = I::from_index(self.items.len());
         push_long(&mut self.items, item);
         id
     }
-    /// Number of items.
+    /// Returns the number of items.
     pub fn len(&self) -> usize {
         self.items.len()
     }
-    /// Whether there is none.
+    /// Returns whether the vector has no items.
     pub fn is_empty(&self) -> bool {
         self.items.is_empty()
     }
-    /// The item, if the id is in range.
+    /// Returns the item with this ID, or `None` if the ID is out of range.
     pub fn get(&self, id: I) -> Option<&T> {
         self.items.get(id.index())
     }
-    /// All ids in order.
+    /// Iterates over all IDs in ascending order.
     pub fn ids(&self) -> impl DoubleEndedIterator<Item = I> + ExactSizeIterator + use<I, T> {
         (0..self.items.len()).map(I::from_index)
     }
-    /// All items in order of id.
+    /// Iterates over all items in ID order.
     pub fn iter(&self) -> std::slice::Iter<'_, T> {
         self.items.iter()
     }
-    /// All items in order of id, to change.
+    /// Iterates mutably over all items in ID order.
     pub fn iter_mut(&mut self) -> std::slice::IterMut<'_, T> {
         self.items.iter_mut()
     }
-    /// All ids with their items, in order.
+    /// Iterates over all (ID, item) pairs in ID order.
     pub fn entries(&self) -> impl DoubleEndedIterator<Item = (I, &T)> {
         self.items.iter().enumerate().map(|(index, item)| (I::from_index(index), item))
     }
 }
 
 impl<I: Id, T: Clone> IdVec<I, T> {
-    /// The item, to change; as many more of `unknown` as are needed for that come before it.
+    /// Returns a mutable reference to the item at `id`. If `id` is out of range, first extends the vector with clones
+    /// of `unknown`.
     #[inline]
     pub fn entry(&mut self, id: I, unknown: T) -> &mut T {
         while self.items.len() <= id.index() {

@@ -1,28 +1,29 @@
-//! Sets of dense ids, a bit each: they stay in the cache where the tables that they sum up do not, and answer for 64 ids at
-//! a time.
+//! Bit sets of dense IDs. They fit in the CPU cache when the tables that they summarize do not, and can be queried 64
+//! IDs at a time.
 
 use std::marker::PhantomData;
 
 use super::Id;
 
-/// Ids of a word.
+/// Number of IDs that one `u64` word of a bit set holds.
 pub(crate) const WORD: usize = u64::BITS as usize;
 
-/// A set of `I`.
+/// A bit set of IDs of type `I`.
 #[derive(Clone, Debug)]
 pub(crate) struct IdSet<I> {
-    /// A small cluster needs no more than this word, and a proof copies it for each fault.
+    /// The bits of IDs 0 to 63. Stored inline so that cloning a small cluster's set, which a proof does for every
+    /// injected fault, needs no allocation.
     first: u64,
     others: Vec<u64>,
     id: PhantomData<fn(I)>,
 }
 
-/// The word that an id belongs to, and its bit there.
+/// Returns the index of the word that holds `id`, and the bit mask of `id` within that word.
 pub(crate) fn bit_of(id: impl Id) -> (usize, u64) {
     (id.index() / WORD, 1 << (id.index() % WORD))
 }
 
-/// The ids that these bits of a word stand for, in order.
+/// Iterates in ascending order over the IDs whose bits are set in `bits`, the word at index `word` of a bit set.
 pub(crate) fn ids_of<I: Id>(word: usize, mut bits: u64) -> impl Iterator<Item = I> {
     std::iter::from_fn(move || {
         let first = bits.trailing_zeros() as usize;
@@ -38,7 +39,7 @@ impl<I: Id> IdSet<I> {
         self.word(word) & bit != 0
     }
 
-    /// Puts an id in, or takes it out.
+    /// Inserts `id` if `inside` is true, and removes it otherwise.
     #[inline]
     pub(crate) fn set(&mut self, id: I, inside: bool) {
         let (word, bit) = bit_of(id);
@@ -49,13 +50,13 @@ impl<I: Id> IdSet<I> {
         *bits = if inside { *bits | bit } else { *bits & !bit };
     }
 
-    /// Those of a word, as bits.
+    /// Returns the 64-bit word at index `word`, or 0 if the index is past the end of the set.
     #[inline]
     pub(crate) fn word(&self, word: usize) -> u64 {
         word.checked_sub(1).map_or(self.first, |other| self.others.get(other).copied().unwrap_or(0))
     }
 
-    /// How many words may have any.
+    /// Returns the number of stored words. All words at higher indices are 0.
     pub(crate) fn words(&self) -> usize {
         1 + self.others.len()
     }
@@ -64,7 +65,7 @@ impl<I: Id> IdSet<I> {
         (0..self.words()).map(|word| self.word(word).count_ones()).sum()
     }
 
-    /// All, in order.
+    /// Iterates over the IDs in the set in ascending order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = I> {
         let (mut word, mut bits) = (0, self.first);
         std::iter::from_fn(move || {

@@ -1,4 +1,4 @@
-//! Floor 1: time, ids, quantities and versions. Plain values without behaviour of the cluster.
+//! Basic value types: time, IDs, quantities and versions. This is the lowest layer and models no cluster behaviour.
 
 pub mod id;
 pub(crate) mod id_set;
@@ -21,8 +21,8 @@ pub(crate) use shared::Shared;
 pub use time::{Span, Time};
 pub use version::Version;
 
-/// How many cases a property test tries that usually tries this many. PROPTEST_CASES above its own default, 256, raises
-/// the number for all in proportion, so that a soak is one variable.
+/// Returns the number of cases for a property test whose default is `usual`. Setting `PROPTEST_CASES` above proptest's
+/// default of 256 scales every test proportionally, so one environment variable configures a soak test.
 #[cfg(test)]
 pub(crate) fn cases(usual: u32) -> u32 {
     usual.saturating_mul((proptest::test_runner::Config::default().cases / 256).max(1))

@@ -1,14 +1,14 @@
-//! Stable names of entities, as 64-bit hashes that draws are keyed by.
+//! Stable entity names, stored as 64-bit hashes and used as keys for random sampling.
 
-/// The hash of an entity's lineage, such as `nodes/2/1` or `web/3/0`.
+/// The hash of an entity's hierarchical name, such as `nodes/2/1` or `web/3/0`.
 ///
-/// Draws and digests are keyed by names, never by dense ids, so that adding an entity leaves the luck of
-/// all others as it was. FNV-1a over the parts, finished by the SplitMix64 mixer; the same everywhere.
+/// Random samples and digests are keyed by name, never by dense ID, so that adding an entity does not change the random
+/// values of any other. The hash is FNV-1a followed by the SplitMix64 finalizer, and is the same on every platform.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(pub u64);
 
 impl Name {
-    /// The name of a root entity.
+    /// Hashes `text` into the name of a top-level entity.
     pub const fn new(text: &str) -> Name {
         let (mut hash, mut left) = (0xcbf2_9ce4_8422_2325_u64, text.as_bytes());
         while let [byte, rest @ ..] = left {
@@ -18,18 +18,18 @@ impl Name {
         Name(mix(hash))
     }
 
-    /// The name of part `ordinal` of this entity, for example an incarnation.
+    /// Derives the name of this entity's child number `ordinal`, such as one restart of a process.
     pub const fn part(self, ordinal: u64) -> Name {
         Name(mix(self.0 ^ mix(ordinal.wrapping_add(0x9e37_79b9_7f4a_7c15))))
     }
 
-    /// The name of a pair of entities, in this order.
+    /// Derives a name for the ordered pair `(self, other)`.
     pub const fn with(self, other: Name) -> Name {
         Name(mix(self.0.rotate_left(32) ^ other.0.wrapping_mul(0x9e37_79b9_7f4a_7c15)))
     }
 }
 
-/// The finaliser of SplitMix64 (Steele, Lea, Flood 2014; constants by Stafford, variant 13).
+/// Scrambles 64 bits with the SplitMix64 finalizer (Steele, Lea, Flood 2014; constants by Stafford, variant 13).
 pub const fn mix(mut z: u64) -> u64 {
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -1,4 +1,4 @@
-//! The name that released programs know long tables by.
+//! A type alias kept for compatibility with code written against earlier releases.
 
-/// A table indexed by `I` alone.
+/// A vector that can be indexed only by the ID type `I`. An alias of `IdVec`.
 pub type Pages<I, T> = super::IdVec<I, T>;

@@ -1,15 +1,15 @@
-//! Items whose places are used again.
+//! A slab allocator: a vector that reuses freed slots.
 
 use std::ops::{Index, IndexMut};
 
 use super::IdVec;
 
 crate::ids! {
-    /// Where an item of a [`Pool`] is.
+    /// The index of a slot in a [`Pool`].
     Spot,
 }
 
-/// Items by place; whoever puts one in keeps its place.
+/// A vector that reuses freed slots. The caller keeps the slot index that `put` returns.
 #[derive(Clone, Debug)]
 pub struct Pool<T> {
     items: IdVec<Spot, T>,
@@ -17,11 +17,11 @@ pub struct Pool<T> {
 }
 
 impl<T> Pool<T> {
-    /// No items.
+    /// Creates an empty pool.
     pub const fn new() -> Self {
         Pool { items: IdVec::new(), free: Vec::new() }
     }
-    /// Puts an item in; its place.
+    /// Stores an item, in a freed slot if there is one, and returns the slot's index.
     pub fn put(&mut self, item: T) -> u32 {
         match self.free.pop() {
             Some(place) => {
@@ -31,15 +31,15 @@ impl<T> Pool<T> {
             None => self.items.push(item).0,
         }
     }
-    /// Gives a place up; whoever gives it up knows that it has an item.
+    /// Frees a slot for reuse. The slot must be occupied; this is not checked.
     pub fn free(&mut self, place: u32) {
         self.free.push(place);
     }
-    /// Places, free ones included.
+    /// Returns the number of slots, including free ones.
     pub fn len(&self) -> usize {
         self.items.len()
     }
-    /// Whether there never was an item.
+    /// Returns whether the pool has no slots, which means that no item was ever stored.
     pub fn is_empty(&self) -> bool {
         self.items.is_empty()
     }

@@ -1,28 +1,28 @@
-//! Shares, rates, and the "integer or percentage" of Kubernetes.
+//! Fixed-point ratios and rates, and Kubernetes' integer-or-percentage values.
 
 use std::fmt;
 
 use super::{Span, Time};
 
-/// A share in parts per million, from 0 to 1.
+/// A fraction from 0 to 1, stored in parts per million.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ratio(u32);
 
 impl Ratio {
-    /// Nothing.
+    /// The ratio 0%.
     pub const ZERO: Ratio = Ratio(0);
-    /// All.
+    /// The ratio 100%.
     pub const ONE: Ratio = Ratio(1_000_000);
 
-    /// The share of `ppm` parts in a million; more than a million counts as all.
+    /// Creates a ratio from parts per million. Values above one million are clamped to 100%.
     pub const fn from_ppm(ppm: u32) -> Ratio {
         Ratio(if ppm > 1_000_000 { 1_000_000 } else { ppm })
     }
-    /// Parts per million.
+    /// Returns the ratio in parts per million.
     pub const fn ppm(self) -> u32 {
         self.0
     }
-    /// As a float, for samplers and reports only.
+    /// Returns the ratio as a float from 0 to 1. Use only for random sampling and reports.
     pub fn as_f64(self) -> f64 {
         f64::from(self.0) / 1e6
     }
@@ -34,38 +34,38 @@ impl fmt::Display for Ratio {
     }
 }
 
-/// A rate in millionths of an event a second.
+/// An event rate, stored in millionths of an event per second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Rate(u64);
 
 impl Rate {
-    /// Never.
+    /// A rate of zero events per second.
     pub const ZERO: Rate = Rate(0);
 
-    /// `micros` millionths of an event a second.
+    /// Creates a rate from millionths of an event per second.
     pub const fn from_micros(micros: u64) -> Rate {
         Rate(micros)
     }
-    /// `n` events a second.
+    /// Creates a rate of `n` events per second.
     pub const fn per_sec(n: u64) -> Rate {
         Rate(n.saturating_mul(1_000_000))
     }
-    /// Millionths of an event a second.
+    /// Returns the rate in millionths of an event per second.
     pub const fn micros(self) -> u64 {
         self.0
     }
-    /// Events a second as a float, for samplers and reports only.
+    /// Returns the rate in events per second as a float. Use only for random sampling and reports.
     pub fn as_f64(self) -> f64 {
         self.0 as f64 / 1e6
     }
-    /// The gap between two events of a constant rate; `Span::FOREVER` for none.
+    /// Returns the interval between evenly spaced events at this rate, or `Span::FOREVER` if the rate is zero.
     pub fn gap(self) -> Span {
         match (1_000_000_000_u64 * 1_000_000).checked_div(self.0) {
             Some(nanos) => Span::nanos(nanos),
             None => Span::FOREVER,
         }
     }
-    /// How many events of a constant rate, the first at time zero, lie before `at`.
+    /// Returns how many evenly spaced events at this rate occur before `at`, if the first occurs at time zero.
     pub fn events_before(self, at: Time) -> u64 {
         let scaled = u128::from(at.nanos()) * u128::from(self.0);
         let per_event = 1_000_000_000_u128 * 1_000_000;
@@ -73,24 +73,24 @@ impl Rate {
     }
 }
 
-/// A count, or a percentage of one, as in `maxUnavailable: 25%`.
+/// An absolute count or a percentage of a total, as in `maxUnavailable: 25%`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum IntOrPercent {
-    /// A plain count.
+    /// An absolute count.
     Int(u32),
-    /// A percentage, 0 to 100 and above.
+    /// A percentage of the total. May exceed 100.
     Percent(u32),
 }
 
 impl IntOrPercent {
-    /// The count it means for `total`, a percentage rounded up.
+    /// Resolves the value to a count out of `total`, rounding a percentage up.
     pub fn of_rounding_up(self, total: u32) -> u32 {
         match self {
             IntOrPercent::Int(n) => n,
             IntOrPercent::Percent(p) => scaled(total, p).div_ceil(100) as u32,
         }
     }
-    /// The count it means for `total`, a percentage rounded down.
+    /// Resolves the value to a count out of `total`, rounding a percentage down.
     pub fn of_rounding_down(self, total: u32) -> u32 {
         match self {
             IntOrPercent::Int(n) => n,

@@ -1,16 +1,17 @@
-//! How lists grow. Twice the room each time is too little for a long one and too much for thousands of short ones.
+//! Capacity growth policies for vectors. The default doubling reallocates a long vector too often and wastes memory
+//! across thousands of short ones.
 
 use std::collections::VecDeque;
 use std::ops::Range;
 
-/// A list of so many items takes room for [`LEAP`] times as many, up to the end of this range. Room that is never written
-/// costs no memory, but each move to a larger one leaves a hole that does.
+/// A full vector whose length is in this range grows by a factor of [`LEAP`], up to the end of the range. Capacity that
+/// is never written uses no physical memory, but each reallocation leaves behind a freed block that does.
 const LONG: Range<usize> = 1 << 10..1 << 20;
 const LEAP: usize = 32;
-/// So many items more is what a short list takes room for.
+/// Number of items by which a short vector's capacity grows.
 const STEP: usize = 8;
 
-/// Appends to a list that may grow long.
+/// Appends to a vector that may become long, growing its capacity in large steps.
 #[inline]
 pub(crate) fn push_long<T>(items: &mut Vec<T>, item: T) {
     if items.len() == items.capacity() {
@@ -19,7 +20,7 @@ pub(crate) fn push_long<T>(items: &mut Vec<T>, item: T) {
     items.push(item);
 }
 
-/// The same for a queue that keeps no more than `window` items.
+/// Appends to a queue that holds at most `window` items, growing its capacity in large steps up to that limit.
 #[inline]
 pub(crate) fn push_within<T>(items: &mut VecDeque<T>, window: usize, item: T) {
     if items.len() == items.capacity() {
@@ -28,7 +29,7 @@ pub(crate) fn push_within<T>(items: &mut VecDeque<T>, window: usize, item: T) {
     items.push_back(item);
 }
 
-/// Appends to a list of which each machine has one.
+/// Appends to a short vector, growing its capacity in small steps. Intended for vectors that exist once per node.
 #[inline]
 pub(crate) fn push_short<T>(items: &mut Vec<T>, item: T) {
     if items.len() == items.capacity() {

@@ -1,10 +1,10 @@
-//! What copies of a run have in common until one of them changes it. A proof copies a run for each fault, and most copies
-//! end before a machine comes or goes.
+//! Copy-on-write state shared between clones of a simulation. A proof clones the simulation for each injected fault,
+//! and most clones finish before any node is added or removed.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
-/// A value that is copied when it is first changed, not when it is cloned.
+/// A copy-on-write value: clones share the data until one of them mutates it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Shared<T>(Arc<T>);
 

@@ -1,4 +1,4 @@
-//! Moments and durations of a run, in whole nanoseconds.
+//! Simulated timestamps and durations, in whole nanoseconds.
 
 use std::fmt;
 use std::iter::Sum;
@@ -6,43 +6,44 @@ use std::ops::{Add, AddAssign, Div, Mul, Sub, SubAssign};
 
 const NANOS_PER_SEC: u64 = 1_000_000_000;
 
-/// A moment in a run: whole nanoseconds since the run began (range: about 584 years).
+/// A point in simulated time, in nanoseconds since the start of the run (range: about 584 years).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(u64);
 
-/// A length of time in whole nanoseconds. Never negative.
+/// A non-negative duration in whole nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Span(u64);
 
 impl Time {
     /// The start of a run.
     pub const ZERO: Time = Time(0);
-    /// Later than any moment of a run; stands for "never".
+    /// A time later than any other, used to mean "never".
     pub const NEVER: Time = Time(u64::MAX);
 
-    /// The moment `nanos` nanoseconds after the start.
+    /// Creates the time `nanos` nanoseconds after the start of the run.
     pub const fn from_nanos(nanos: u64) -> Time {
         Time(nanos)
     }
 
-    /// Nanoseconds since the start.
+    /// Returns the nanoseconds since the start of the run.
     pub const fn nanos(self) -> u64 {
         self.0
     }
 
-    /// Seconds since the start, for reports only.
+    /// Returns the seconds since the start of the run. Use only for reports.
     pub fn secs_f64(self) -> f64 {
         self.0 as f64 / NANOS_PER_SEC as f64
     }
 
-    /// The time passed since `earlier`; zero if `earlier` is later.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later than `self`.
     pub const fn since(self, earlier: Time) -> Span {
         Span(self.0.saturating_sub(earlier.0))
     }
 
-    /// The first tick of a clock with this `period` and `phase` at or after this moment.
+    /// Returns the first tick of a periodic timer at or after this time.
     ///
-    /// Ticks stand at `phase + k * period`, for every whole `k >= 0`. A period of zero ticks always.
+    /// Ticks occur at `phase + k * period` for every integer `k >= 0`. With a zero period, every time from `phase` on
+    /// is a tick.
     pub const fn next_tick(self, phase: Time, period: Span) -> Time {
         if self.0 <= phase.0 || period.0 == 0 {
             return if self.0 > phase.0 { self } else { phase };
@@ -51,7 +52,8 @@ impl Time {
         Time(phase.0.saturating_add(passed.saturating_mul(period.0)))
     }
 
-    /// The last tick of a clock with this `period` and `phase` at or before this moment, if any.
+    /// Returns the last tick at or before this time of a timer that fires at `phase + k * period`, or `None` if this
+    /// time is before `phase`.
     pub const fn last_tick(self, phase: Time, period: Span) -> Option<Time> {
         if self.0 < phase.0 {
             return None;
@@ -64,49 +66,49 @@ impl Time {
 }
 
 impl Span {
-    /// No time at all.
+    /// A duration of zero.
     pub const ZERO: Span = Span(0);
-    /// Longer than any run; stands for "without limit".
+    /// A duration longer than any run, used to mean "no limit".
     pub const FOREVER: Span = Span(u64::MAX);
 
-    /// `n` nanoseconds.
+    /// Creates a duration of `n` nanoseconds.
     pub const fn nanos(n: u64) -> Span {
         Span(n)
     }
-    /// `n` microseconds.
+    /// Creates a duration of `n` microseconds.
     pub const fn micros(n: u64) -> Span {
         Span(n * 1_000)
     }
-    /// `n` milliseconds.
+    /// Creates a duration of `n` milliseconds.
     pub const fn millis(n: u64) -> Span {
         Span(n * 1_000_000)
     }
-    /// `n` seconds.
+    /// Creates a duration of `n` seconds.
     pub const fn secs(n: u64) -> Span {
         Span(n * NANOS_PER_SEC)
     }
-    /// `n` minutes.
+    /// Creates a duration of `n` minutes.
     pub const fn mins(n: u64) -> Span {
         Span(n * 60 * NANOS_PER_SEC)
     }
 
-    /// Length in nanoseconds.
+    /// Returns the duration in nanoseconds.
     pub const fn as_nanos(self) -> u64 {
         self.0
     }
-    /// Whole milliseconds, rounded down; 49 days at most.
+    /// Returns the duration in milliseconds, rounded down. Saturates at `u32::MAX` (about 49 days).
     pub fn as_millis_u32(self) -> u32 {
         u32::try_from(self.0 / 1_000_000).unwrap_or(u32::MAX)
     }
-    /// Length in seconds, for reports and samplers only.
+    /// Returns the duration in seconds. Use only for reports and random sampling.
     pub fn as_secs_f64(self) -> f64 {
         self.0 as f64 / NANOS_PER_SEC as f64
     }
-    /// Whether this is no time at all.
+    /// Returns whether the duration is zero.
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }
-    /// This minus `other`, not below zero.
+    /// Subtracts `other`, saturating at zero.
     pub const fn saturating_sub(self, other: Span) -> Span {
         Span(self.0.saturating_sub(other.0))
     }
@@ -170,14 +172,14 @@ impl Sum for Span {
 }
 
 impl fmt::Display for Time {
-    /// Seconds to the millisecond: `12.310 s`.
+    /// Formats the time in seconds with millisecond precision, such as `12.310 s`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:03} s", self.0 / NANOS_PER_SEC, self.0 / 1_000_000 % 1000)
     }
 }
 
 impl fmt::Display for Span {
-    /// The shortest exact Go-style form: `1h30m`, `90s` as `1m30s`, `250ms`.
+    /// Formats the exact duration in Go style, omitting zero units: `1h30m`, `1m30s`, `250ms`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0 == 0 {
             return f.write_str("0s");

@@ -6,21 +6,21 @@ use std::str::FromStr;
 /// A version such as `1.14.10`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
-    /// The first number.
+    /// The major version: 1 in `1.14.10`.
     pub major: u16,
-    /// The second number; behaviour and skew rules go by it.
+    /// The minor version: 14 in `1.14.10`. Version-specific behaviour and version skew rules depend on it.
     pub minor: u16,
-    /// The third number.
+    /// The patch version: 10 in `1.14.10`.
     pub patch: u16,
 }
 
 impl Version {
-    /// `major.minor.patch`.
+    /// Creates the version `major.minor.patch`.
     pub const fn new(major: u16, minor: u16, patch: u16) -> Version {
         Version { major, minor, patch }
     }
 
-    /// Whether this is at least `major.minor`.
+    /// Returns whether this version is `major.minor` or later.
     pub const fn at_least(self, major: u16, minor: u16) -> bool {
         self.major > major || (self.major == major && self.minor >= minor)
     }
@@ -32,7 +32,7 @@ impl fmt::Display for Version {
     }
 }
 
-/// The text is no version.
+/// The error returned when a string cannot be parsed as a version. Holds the rejected string.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a valid version; use two or three numbers, such as \"1.34\" or \"1.14.10\"")]
 pub struct NotAVersion(pub String);
@@ -40,8 +40,8 @@ pub struct NotAVersion(pub String);
 impl FromStr for Version {
     type Err = NotAVersion;
 
-    /// As clusters and their vendors write it: `v1.33.4`, `1.33`, `1.33.5-eks-113cf36`, `v1.32.4+k3s1`. What a vendor
-    /// adds changes no behaviour known here; a version without a patch is the minor's first.
+    /// Parses forms such as `v1.33.4`, `1.33`, `1.33.5-eks-113cf36` and `v1.32.4+k3s1`. Vendor suffixes are ignored
+    /// because they affect no simulated behaviour. A missing patch version is 0.
     fn from_str(text: &str) -> Result<Version, NotAVersion> {
         let wrong = || NotAVersion(text.to_owned());
         let plain = text.strip_prefix('v').unwrap_or(text);
