@@ -1,23 +1,23 @@
-//! Random counts: Poisson, binomial, hypergeometric, multinomial.
+//! Samplers for discrete distributions: Poisson, binomial, hypergeometric and multinomial.
 //!
-//! Small expectations are inverted term by term. Large ones go by rejection against the true probabilities, so the
-//! laws are exact up to the rounding of floats. A count above 2^53 is rounded like a float.
+//! Small means use inverse transform sampling. Large means use rejection sampling against the true probabilities, so
+//! the distributions are exact up to floating-point rounding. Counts above 2^53 are rounded to `f64` precision.
 
 use super::{Draw, mass};
 
-/// Below this expectation, inversion is used; the rejection methods are valid from 10.
+/// Means below this value use inverse transform sampling. The rejection methods are valid only for means of 10 or more.
 const INVERT_BELOW: f64 = 10.0;
-/// A Poisson mean above this counts as this, so that every count fits 64 bits.
+/// Poisson means are clamped to this value so that every sample fits in 64 bits.
 const HIGHEST_MEAN: f64 = 1e18;
-/// Urns are emptied ball by ball up to this many.
+/// Largest hypergeometric sample that is drawn one item at a time instead of by rejection sampling.
 const URN_AT_MOST: u64 = 16;
 
 impl Draw {
-    /// The number of events of a Poisson process with this mean; 0 for a mean of 0, less, or NaN. Sound up to a mean
-    /// of 1e12; one above 1e18 counts as that.
+    /// Samples a Poisson distribution. Returns 0 if `mean` is zero, negative or NaN. Accurate up to a mean of 1e12; a
+    /// mean above 1e18 is clamped to 1e18.
     ///
-    /// From a mean of 10 by PTRS: W. Hoermann, "The transformed rejection method for generating Poisson random
-    /// variables", Insurance: Mathematics and Economics 12, 1993.
+    /// Means of 10 or more use the PTRS algorithm: W. Hoermann, "The transformed rejection method for generating
+    /// Poisson random variables", Insurance: Mathematics and Economics 12, 1993.
     pub fn poisson(&mut self, mean: f64) -> u64 {
         if mean.is_nan() || mean <= 0.0 {
             return 0;
@@ -51,7 +51,7 @@ impl Draw {
         let mut rest = self.unit();
         let mut term = libm::exp(-mean);
         let mut k = 0;
-        // The terms sum to 1 only up to rounding; where they vanish, nothing more can come.
+        // Because of rounding, the probabilities may sum to less than 1, so also stop when a term underflows to 0.
         while rest >= term && term > 0.0 {
             rest -= term;
             k += 1;
@@ -60,11 +60,11 @@ impl Draw {
         k
     }
 
-    /// How many of `n` independent trials succeed, each with probability `p`; outside of [0, 1] the nearer end
-    /// counts, and NaN as 0.
+    /// Samples the number of successes in `n` independent trials with success probability `p`. `p` is clamped to `[0,
+    /// 1]`, and NaN is treated as 0.
     ///
-    /// From an expectation of 10 by BTRS: W. Hoermann, "The generation of binomial random variates", Journal of
-    /// Statistical Computation and Simulation 46, 1993.
+    /// Means of 10 or more use the BTRS algorithm: W. Hoermann, "The generation of binomial random variates", Journal
+    /// of Statistical Computation and Simulation 46, 1993.
     pub fn binomial(&mut self, n: u64, p: f64) -> u64 {
         if p.is_nan() || p <= 0.0 || n == 0 {
             0
@@ -111,7 +111,7 @@ impl Draw {
     fn binomial_by_inversion(&mut self, n: u64, p: f64) -> u64 {
         let trials = n as f64;
         let mut rest = self.unit();
-        // None has a chance of 1 - np at least; the margin is far beyond what floats round.
+        // Fast path: the probability of zero successes is at least 1 - np. The 1e-9 margin far exceeds rounding error.
         if rest < 1.0 - trials * p - 1e-9 {
             return 0;
         }
@@ -126,11 +126,11 @@ impl Draw {
         k
     }
 
-    /// How many marked ones are among `taken`, drawn without replacement from `total` of which `marked` are marked.
-    /// More marked or taken than there are count as all.
+    /// Samples the number of marked items among `taken` items drawn without replacement from `total`, of which `marked`
+    /// are marked. `marked` and `taken` are clamped to `total`.
     pub fn hypergeometric(&mut self, total: u64, marked: u64, taken: u64) -> u64 {
         let (marked, taken) = (marked.min(total), taken.min(total));
-        // Marked and plain, taken and left, marked and taken can each be exchanged: reduce to the smallest case.
+        // Use the distribution's symmetries to reduce to the case taken <= marked <= total / 2.
         if taken > total - taken {
             return marked - self.hypergeometric(total, marked, total - taken);
         }
@@ -151,12 +151,13 @@ impl Draw {
         marked - left
     }
 
-    /// HRUA*, for taken <= marked <= total / 2. E. Stadlober, "The ratio of uniforms approach for generating discrete
-    /// random variates", Journal of Computational and Applied Mathematics 31, 1990.
+    /// Samples a hypergeometric distribution with the HRUA* algorithm. Requires `taken <= marked <= total / 2`. E.
+    /// Stadlober, "The ratio of uniforms approach for generating discrete random variates", Journal of Computational
+    /// and Applied Mathematics 31, 1990.
     fn ratio_of_uniforms(&mut self, total: u64, marked: u64, taken: u64) -> u64 {
-        /// 2 sqrt(2 / e)
+        /// The HRUA* constant `2 * sqrt(2 / e)`.
         const WIDTH: f64 = 1.715_527_769_921_413_5;
-        /// 3 - 2 sqrt(3 / e)
+        /// The HRUA* constant `3 - 2 * sqrt(3 / e)`.
         const SHIFT: f64 = 0.898_916_162_058_898_8;
         let (all, good, sample) = (total as f64, marked as f64, taken as f64);
         let share = good / all;
@@ -166,7 +167,7 @@ impl Draw {
         let width = WIDTH * deviation + SHIFT;
         let mode = libm::floor((sample + 1.0) * ((good + 1.0) / (all + 2.0)));
         let at_mode = mass::ln_hypergeometric(mode, all, good, sample);
-        // Beyond 16 deviations lies less than floats can tell.
+        // The probability beyond 16 standard deviations is below floating-point precision.
         let end = (sample + 1.0).min(libm::floor(centre + 16.0 * deviation));
         loop {
             let u = self.open_unit();
@@ -181,10 +182,11 @@ impl Draw {
         }
     }
 
-    /// Splits `n` at random among `parts`: each one goes to a part with probability in proportion to its weight.
+    /// Samples a multinomial distribution: assigns each of `n` items to an element of `parts` with probability
+    /// proportional to the corresponding weight.
     ///
-    /// Fills `parts` by conditional binomials, in order. The slices go together index by index; a longer one's rest
-    /// is ignored. If every weight is 0, nobody gets anything.
+    /// Fills `parts` in order with conditional binomial samples. If the slices differ in length, extra weights are
+    /// ignored and extra parts are set to 0. If every weight is 0, every part is 0.
     pub fn split(&mut self, n: u64, weights: &[u64], parts: &mut [u64]) {
         let length = weights.len().min(parts.len());
         let mut weight_left: u128 = weights[..length].iter().map(|&weight| u128::from(weight)).sum();
@@ -222,7 +224,8 @@ mod tests {
         seen
     }
 
-    /// Fails unless `(seen, expected)` agree by chi-square, neighbours pooled until 20 are expected.
+    /// Asserts that the `(observed, expected)` counts pass a chi-square test. Adjacent cells are pooled until their
+    /// expected count reaches 20.
     fn compare(what: &str, cells: impl Iterator<Item = (f64, f64)>, variance_of_cell: f64) {
         let (mut sum, mut freedom, mut pool) = (0.0, -1.0, (0.0, 0.0));
         for (seen, expected) in cells {
@@ -238,7 +241,7 @@ mod tests {
         assert!(freedom < 10.0 || deviations > -4.5, "{what}: too good, chi-square {sum} at {freedom}");
     }
 
-    /// Fails unless the samples follow the probabilities `ln_mass` on `range`.
+    /// Asserts that the samples lie in `range` and follow the log probability mass function `ln`.
     fn fit(
         what: &str,
         range: std::ops::RangeInclusive<u64>,
@@ -295,7 +298,7 @@ mod tests {
 
     #[test]
     fn huge_counts_follow_the_normal_law_that_they_approach() {
-        // The skewness of the largest cases is 1e-6, far below what 40,000 samples show.
+        // At these sizes the skewness is 1e-6, far too small to detect with 40,000 samples.
         type Deviations = fn(&mut Draw) -> f64;
         let poisson = |d: &mut Draw| (d.poisson(1e12) as f64 - 1e12) / 1e6;
         let binomial = |d: &mut Draw| (d.binomial(4_000_000_000_000, 0.5) as f64 - 2e12) / 1e6;
@@ -320,7 +323,7 @@ mod tests {
         let mut against = |what: &str, ours: BTreeMap<u64, f64>, theirs: &mut dyn FnMut(&mut ChaCha8Rng) -> u64| {
             let mut seen: BTreeMap<u64, (f64, f64)> = ours.into_iter().map(|(k, n)| (k, (n, 0.0))).collect();
             (0..COUNT).for_each(|_| seen.entry(theirs(&mut generator)).or_default().1 += 1.0);
-            // Against the mean of both, so that a cell of each has half the variance of its count.
+            // Compare with the mean of both samples. A count's deviation from that mean has half the count's variance.
             compare(what, seen.values().map(|(one, other)| (*one, (one + other) / 2.0)), 0.5);
         };
         for mean in [2.5, 15.0, 1_000.0] {

@@ -1,58 +1,59 @@
-//! Distributions of durations, sampled straight to whole nanoseconds.
+//! Probability distributions of durations, sampled as whole nanoseconds.
 
 use std::fmt;
 
 use super::{Draw, normal};
 use crate::base::{Ratio, Span};
 
-/// The 99 % quantile of the normal distribution: how many sigmas lie between the median and the p99 of the logarithm.
+/// The 99th percentile of the standard normal distribution. Converts a log-normal's median and p99 into its sigma.
 const NORMAL_P99: f64 = 2.326_347_874_040_840_8;
-/// Nanoseconds in the microsecond that floats are rounded to.
+/// Nanoseconds per microsecond. Durations computed in floating point are rounded to this resolution.
 const MICRO: u64 = 1_000;
 
-/// A distribution of durations.
+/// A probability distribution of durations.
 ///
-/// What comes out of floats is rounded to whole microseconds, so that even a last-bit difference between two
-/// machines would hardly ever show. What does not fit a [`Span`] becomes [`Span::FOREVER`].
+/// Values computed in floating point are rounded to whole microseconds, so that a last-bit difference between platforms
+/// almost never changes a result. Values too large for a [`Span`] become [`Span::FOREVER`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dist {
-    /// Always this.
+    /// A constant duration.
     Fixed(Span),
-    /// Any value from `low` up to but not including `high`, equally likely.
+    /// The uniform distribution on `[low, high)`.
     Uniform {
-        /// Lower end.
+        /// The inclusive lower bound.
         low: Span,
-        /// Upper end, excluded unless equal to `low`. One below `low` counts as `low`.
+        /// The exclusive upper bound. If it is not above `low`, every sample equals `low`.
         high: Span,
     },
-    /// `base` plus an exponential tail of this mean.
+    /// `base` plus an exponentially distributed duration with the given mean.
     Exponential {
-        /// Smallest value.
+        /// The minimum duration.
         base: Span,
-        /// Mean of the tail.
+        /// The mean of the exponentially distributed part that is added to `base`.
         mean: Span,
     },
-    /// Log-normal by two quantiles.
+    /// A log-normal distribution, specified by its median and 99th percentile.
     LogNormal {
-        /// Half the values lie below.
+        /// The 50th percentile.
         median: Span,
-        /// Ninety-nine in a hundred lie below; at least the median, and counts as the median if less.
+        /// The 99th percentile. A value below the median is treated as equal to the median.
         p99: Span,
     },
-    /// Weibull, the usual law of times to failure: P(X > x) = exp(-(x / scale)^shape).
+    /// A Weibull distribution, commonly used for time to failure: `P(X > x) = exp(-(x / scale)^shape)`.
     Weibull {
-        /// The value that 63.2 % of all lie below.
+        /// The scale parameter: 63.2% of samples are below this value.
         scale: Span,
-        /// The shape in thousandths: below 1000 early failures, 1000 exponential, above 1000 wear. 0 counts as 1.
+        /// The shape parameter in thousandths. Below 1000 models early failures, 1000 is exponential, and above 1000
+        /// models wear-out. 0 is treated as 1.
         shape_milli: u32,
     },
 }
 
 impl Dist {
-    /// A value of this distribution.
+    /// Samples a duration from this distribution.
     #[inline]
     pub fn sample(&self, draw: &mut Draw) -> Span {
-        // Most delays are of this kind, and cost less than a call.
+        // Most delays are uniform, and sampling one inline is cheaper than a function call.
         if let Dist::Uniform { low, high } = *self {
             low + draw.span_below(high - low)
         } else {
@@ -71,7 +72,7 @@ impl Dist {
         }
     }
 
-    /// The value that this share of all values does not exceed; [`max`](Dist::max) or `FOREVER` for all of them.
+    /// Returns the `p`-quantile. For 100%, returns [`max`](Dist::max), or `FOREVER` if the distribution is unbounded.
     pub fn quantile(&self, p: Ratio) -> Span {
         if p == Ratio::ONE {
             return self.max().unwrap_or(Span::FOREVER);
@@ -86,12 +87,12 @@ impl Dist {
         }
     }
 
-    /// The middle value, for reports and for enumeration.
+    /// Returns the median of the distribution.
     pub fn median(&self) -> Span {
         self.quantile(Ratio::from_ppm(Ratio::ONE.ppm() / 2))
     }
 
-    /// The mean.
+    /// Returns the mean of the distribution.
     pub fn mean(&self) -> Span {
         match *self {
             Dist::Fixed(span) => span,
@@ -107,7 +108,7 @@ impl Dist {
         }
     }
 
-    /// The largest value there is, if there is one.
+    /// Returns the largest possible sample, or `None` if the distribution is unbounded.
     pub fn max(&self) -> Option<Span> {
         match *self {
             Dist::Fixed(span) => Some(span),
@@ -119,8 +120,8 @@ impl Dist {
     }
 }
 
-/// A distribution that is drawn from again and again: what does not depend on the draw is worked out once. Its values are
-/// the distribution's, to the bit.
+/// A `Dist` with precomputed parameters for fast repeated sampling. Its samples are bit-identical to those of the
+/// `Dist`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Prepared {
     dist: Dist,
@@ -138,7 +139,7 @@ impl From<Dist> for Prepared {
 }
 
 impl Prepared {
-    /// A value of the distribution.
+    /// Samples a duration from the distribution.
     #[inline]
     pub(crate) fn sample(&self, draw: &mut Draw) -> Span {
         match self.dist {
@@ -147,8 +148,8 @@ impl Prepared {
         }
     }
 
-    /// A value for each of so many draws. One log-normal value is a long chain of steps that wait for each other; several
-    /// take hardly longer.
+    /// Samples `N` durations, using `draw(i)` for sample `i`. A log-normal sample is a long chain of dependent
+    /// instructions, so computing several together takes little longer than computing one.
     pub(crate) fn samples<const N: usize>(&self, draw: impl Fn(usize) -> Draw) -> [Span; N] {
         let mut values = [Span::ZERO; N];
         let places = values.iter_mut().enumerate();
@@ -169,14 +170,14 @@ impl Prepared {
     }
 }
 
-/// `span` times e to each of these powers, rounded to the microsecond. Few digits of a power tell which microsecond that is,
-/// unless it lies right between two.
+/// Returns `span * exp(power)` for each power, rounded to the microsecond. Uses a fast approximation of `exp`, and
+/// falls back to `libm` if any result is out of its range or close to a rounding boundary.
 #[inline]
 fn times_exp<const N: usize>(span: Span, powers: [f64; N]) -> [Span; N] {
-    /// Up to so many microseconds the error of [`rough_exp`] stays below a tenth of the margin.
+    /// Largest result, in microseconds, for which the error of [`rough_exp`] stays below a tenth of `MARGIN`.
     const LONGEST: f64 = 1e6;
     const MARGIN: f64 = 1e-3;
-    /// A sum with this has no bits left for a fraction: its lowest ones are the other number, rounded.
+    /// Adding 2^52 rounds a float to an integer, which can then be read from the low bits of the sum.
     const WHOLE: f64 = (1_u64 << 52) as f64;
     let (mut spans, mut sure) = ([Span::ZERO; N], true);
     for (value, power) in spans.iter_mut().zip(powers) {
@@ -187,8 +188,8 @@ fn times_exp<const N: usize>(span: Span, powers: [f64; N]) -> [Span; N] {
     if sure { spans } else { powers.map(|power| times(span, libm::exp(power))) }
 }
 
-/// e to a power between -4 and 4, to ten digits, without a branch or a division: the series of a 16th of it, squared four
-/// times.
+/// Approximates `exp(power)` to ten digits for `power` between -4 and 4, without branches or divisions. Evaluates the
+/// Taylor series at `power / 16` and squares the result four times.
 #[inline]
 fn rough_exp(power: f64) -> f64 {
     let x = power / 16.0;
@@ -199,20 +200,20 @@ fn rough_exp(power: f64) -> f64 {
     (0..4).fold(low + x4 * (middle + x4 * high), |root, _| root * root)
 }
 
-/// `share` of `span`, rounded down to the nanosecond.
+/// Returns the fraction `share` of `span`, rounded down to the nanosecond.
 fn parts_of(span: Span, share: Ratio) -> Span {
     let scaled = u128::from(span.as_nanos()) * u128::from(share.ppm()) / u128::from(Ratio::ONE.ppm());
     Span::nanos(u64::try_from(scaled).unwrap_or(u64::MAX))
 }
 
-/// `span` times `factor`, rounded to the microsecond.
+/// Returns `span * factor`, rounded to the microsecond.
 fn times(span: Span, factor: f64) -> Span {
     let micros = libm::round(span.as_nanos() as f64 / MICRO as f64 * factor);
-    // The conversion saturates, and so does the multiplication: beyond the range lies "forever".
+    // Both the cast and the multiplication saturate, so an overflow yields `Span::FOREVER`.
     Span::nanos((micros as u64).saturating_mul(MICRO))
 }
 
-/// The value of a log-normal variate whose logarithm lies `sigmas` deviations above its middle.
+/// Returns the log-normal value whose logarithm is `sigmas` standard deviations above the logarithm of the median.
 fn log_normal(median: Span, p99: Span, sigmas: f64) -> Span {
     if p99 <= median || median.is_zero() {
         return median;
@@ -220,7 +221,7 @@ fn log_normal(median: Span, p99: Span, sigmas: f64) -> Span {
     times_exp(median, [sigma(median, p99) * sigmas])[0]
 }
 
-/// The deviation of the logarithm.
+/// Returns the standard deviation of the logarithm for a log-normal distribution with this median and p99.
 fn sigma(median: Span, p99: Span) -> f64 {
     if p99 <= median || median.is_zero() {
         return 0.0;
@@ -228,7 +229,7 @@ fn sigma(median: Span, p99: Span) -> f64 {
     libm::log(p99.as_nanos() as f64 / median.as_nanos() as f64) / NORMAL_P99
 }
 
-/// The value of a Weibull variate whose cumulative hazard is `hazard`.
+/// Returns the value at which a Weibull distribution's cumulative hazard function equals `hazard`.
 fn weibull(scale: Span, shape_milli: u32, hazard: f64) -> Span {
     match shape_milli {
         1000 => times(scale, hazard),
@@ -242,7 +243,7 @@ fn shape(shape_milli: u32) -> f64 {
 }
 
 impl fmt::Display for Dist {
-    /// As scenarios write it: `"40s"`, or an inline table.
+    /// Formats the distribution in scenario TOML syntax: a string such as `"40s"`, or an inline table.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Dist::Fixed(span) => write!(f, "\"{span}\""),

@@ -1,8 +1,8 @@
-//! Keyed random draws: each value is a function of (seed, purpose, name, ordinal, count) alone.
+//! Keyed random sampling: each value depends only on (seed, purpose, name, ordinal, count).
 //!
-//! ChaCha8 turns the seed into one key of 128 bits for each purpose. Philox2x64 turns that key, the name and the
-//! ordinal into a block of 128 bits for each decision. The first value of a decision is the first word of its
-//! block; further ones come from a SplitMix64 stream that starts at the second word.
+//! ChaCha8 expands the seed into one 128-bit key for each purpose (a category of random decision). Philox2x64 maps that
+//! key, the entity's name and the decision's ordinal to a 128-bit block. A decision's first value is the first word of
+//! its block; further values come from a SplitMix64 stream seeded with the second word.
 
 use std::sync::Arc;
 
@@ -12,14 +12,15 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 use super::philox;
 use crate::base::{Name, Ratio, Span, name::mix};
 
-/// Separates these keys from any other use of ChaCha8 with the same seed.
+/// Domain separator that keeps these keys distinct from any other use of ChaCha8 with the same seed.
 const DOMAIN: &[u8; 24] = b"rollproof draws, keys v1";
-/// The step of SplitMix64: the golden ratio.
+/// The SplitMix64 increment: the fractional part of the golden ratio, in 64 bits.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
-/// Words of 32 bits in a key, the unit in which ChaCha counts its position.
+/// Size of a key in 32-bit words, the unit of ChaCha's stream position.
 const WORDS_PER_KEY: u128 = 4;
 
-/// All random draws of one seed. Plain keys, no generator state: asking in any order gives the same answers.
+/// The source of all random values for one seed. It holds only keys and no generator state, so results do not depend on
+/// the order of calls.
 ///
 /// Clones share the keys.
 #[derive(Clone, Debug)]
@@ -30,7 +31,7 @@ pub struct Draws {
 
 type Key = [u64; 2];
 
-/// One keyed draw: a short stream of values for a single decision.
+/// A short stream of random values for a single decision, determined by the seed and the decision's key.
 #[derive(Clone, Copy, Debug)]
 pub struct Draw {
     block: [u64; 2],
@@ -38,15 +39,16 @@ pub struct Draw {
 }
 
 impl Draws {
-    /// The draws of `seed`. `purposes` is how many purposes the model has; purposes are numbered from 0.
+    /// Creates the random source for `seed` and precomputes a key for each of `purposes` categories of random decision,
+    /// numbered from 0.
     ///
-    /// A purpose's draws do not depend on how many there are. One beyond them still works, but slowly.
+    /// The values do not depend on `purposes`. A higher purpose number still works, but is slower.
     pub fn new(seed: u64, purposes: usize) -> Draws {
         let mut stream = key_stream(seed);
         Draws { seed, keys: (0..purposes).map(|_| next_key(&mut stream)).collect() }
     }
 
-    /// The seed they all come from.
+    /// Returns the seed from which all values are derived.
     pub fn seed(&self) -> u64 {
         self.seed
     }
@@ -81,7 +83,7 @@ fn next_key(stream: &mut ChaCha8Rng) -> Key {
 }
 
 impl Draw {
-    /// The next 64 random bits.
+    /// Returns the next 64 random bits.
     #[inline]
     pub fn bits(&mut self) -> u64 {
         let count = self.count;
@@ -92,9 +94,9 @@ impl Draw {
         }
     }
 
-    /// A whole number below `n`, each equally likely; 0 when `n` is 0.
+    /// Returns a uniformly distributed integer in `0..n`, or 0 if `n` is 0.
     ///
-    /// Multiplies and rejects (Lemire, ACM TOMACS 29(1), 2019), so there is no bias at all.
+    /// Uses the unbiased multiply-and-reject method (Lemire, ACM TOMACS 29(1), 2019).
     #[inline]
     pub fn below(&mut self, n: u64) -> u64 {
         let mut product = u128::from(self.bits()) * u128::from(n);
@@ -107,36 +109,37 @@ impl Draw {
         (product >> 64) as u64
     }
 
-    /// A float in [0, 1), of 53 bits.
+    /// Returns a uniformly distributed float in `[0, 1)` with 53 random bits.
     #[inline]
     pub fn unit(&mut self) -> f64 {
         (self.bits() >> 11) as f64 / (1_u64 << 53) as f64
     }
 
-    /// A float in (0, 1), both ends excluded, of 52 bits.
+    /// Returns a uniformly distributed float in the open interval `(0, 1)` with 52 random bits.
     #[inline]
     pub fn open_unit(&mut self) -> f64 {
         ((self.bits() >> 12) as f64 + 0.5) / (1_u64 << 52) as f64
     }
 
-    /// A span from zero up to but not including `limit`, uniform to the nanosecond; zero when `limit` is zero.
+    /// Returns a uniformly distributed duration in `[0, limit)` with nanosecond resolution, or zero if `limit` is zero.
     #[inline]
     pub fn span_below(&mut self, limit: Span) -> Span {
         Span::nanos(self.below(limit.as_nanos()))
     }
 
-    /// True with this probability.
+    /// Returns `true` with the given probability.
     #[inline]
     pub fn chance(&mut self, probability: Ratio) -> bool {
         self.below(u64::from(Ratio::ONE.ppm())) < u64::from(probability.ppm())
     }
 
-    /// An exponential value of mean 1, by inversion; between 1e-16 and 37.
+    /// Samples the exponential distribution with mean 1 by inverse transform. The result is between 1e-16 and 37.
     pub fn exponential(&mut self) -> f64 {
         -libm::log(self.open_unit())
     }
 
-    /// A normal value of mean 0 and variance 1, by inversion of one uniform value; between -8.3 and 8.3.
+    /// Samples the standard normal distribution by inverse transform of one uniform value. The result is between -8.3
+    /// and 8.3.
     pub fn normal(&mut self) -> f64 {
         super::normal::quantile(self.open_unit())
     }
@@ -174,7 +177,7 @@ mod tests {
 
     #[test]
     fn below_is_unbiased_and_in_range() {
-        // Three quarters of the 64-bit range: without rejection every third value would come twice as often.
+        // With `n` at three quarters of the 64-bit range, every third value would be twice as likely without rejection.
         let n = 3 << 62;
         let draws = Draws::new(1, 1);
         let mut thirds = [0_u32; 3];
@@ -182,7 +185,7 @@ mod tests {
             let value = draws.at(0, Name(0), i).below(n);
             thirds[(value % 3) as usize] += 1;
         }
-        // 6 standard deviations of a binomial(30000, 1/3) are 490.
+        // The tolerance of 490 is 6 standard deviations of a binomial(30000, 1/3).
         assert!(thirds.iter().all(|third| third.abs_diff(10_000) < 490), "{thirds:?}");
         let mut draw = draws.at(0, Name(0), 0);
         assert_eq!([draw.below(0), draw.below(1)], [0, 0]);
@@ -221,7 +224,7 @@ mod tests {
         };
         let normal = moments(&|i| draws.at(0, Name(1), i).normal());
         let exponential = moments(&|i| draws.at(1, Name(1), i).exponential());
-        // Five standard errors: sqrt(E x^2k - (E x^k)^2) / sqrt(100,000) each.
+        // Each tolerance is five standard errors, where one is sqrt(E x^2k - (E x^k)^2) / sqrt(100,000).
         for (value, expected, error) in [
             (normal[0], 0.0, 0.016),
             (normal[1], 1.0, 0.023),
@@ -241,7 +244,7 @@ mod tests {
 mod independence {
     use super::*;
 
-    /// Sums, over cells, the squared distance from the expected count, as deviations of its own law.
+    /// Returns the chi-square statistic of `cells` against a uniform distribution, as a z-score.
     fn chi_square(cells: &[u64]) -> f64 {
         let expected = cells.iter().sum::<u64>() as f64 / cells.len() as f64;
         let sum: f64 = cells.iter().map(|&n| (n as f64 - expected) * (n as f64 - expected) / expected).sum();
@@ -249,7 +252,7 @@ mod independence {
         (sum - freedom) / libm::sqrt(2.0 * freedom)
     }
 
-    /// Fails if `values` can be told from independent uniform words.
+    /// Asserts that `values` are statistically indistinguishable from independent, uniformly distributed 64-bit words.
     fn examine(what: &str, values: &[u64]) {
         let count = values.len() as f64;
         let mut worst: Vec<(String, f64)> = Vec::new();
@@ -278,12 +281,13 @@ mod independence {
         let ones: u64 = values.iter().map(|value| u64::from(value.count_ones())).sum();
         worst.push(("ones".to_owned(), (ones as f64 - 32.0 * count) / libm::sqrt(16.0 * count)));
         for (test, deviations) in worst {
-            // 650 such figures are tested. A chi-square has a longer right tail than a normal law, hence the room.
+            // The limit is generous because 650 statistics are tested and chi-square has a longer right tail than the
+            // normal distribution.
             assert!(deviations.abs() < 6.0, "{what}: {test} is {deviations} deviations off");
         }
     }
 
-    /// All neighbourhoods, `count` values each.
+    /// Runs the independence tests on `count` consecutive values of each key component, and on their combinations.
     fn examine_all(count: u64) {
         let draws = Draws::new(1, 16);
         let purposes = Draws::new(3, 1 << 16);
@@ -352,7 +356,8 @@ mod independence {
                     let flips = value(i, 0) ^ value(i, 1 << bit);
                     flipped.iter_mut().enumerate().for_each(|(to, n)| *n += flips >> to & 1);
                 }
-                // 6.5 standard deviations of a binomial(1024, 1/2) are 104; 16,384 cells are tested.
+                // The tolerance of 104 is 6.5 standard deviations of a binomial(1024, 1/2), because 16,384 cells are
+                // tested.
                 let off = flipped.iter().map(|n| n.abs_diff(TRIALS / 2)).max().unwrap_or(u64::MAX);
                 assert!(off < 104, "bit {bit} of the {what}: {off} of {TRIALS} off the half");
             }
@@ -380,7 +385,7 @@ mod independence {
         seen.iter_mut().for_each(|value| *value >>= 32);
         seen.sort_unstable();
         seen.dedup();
-        // 65,536 values in 2^32 places: 0.5 collisions are expected, and more than 8 once in 1e9.
+        // Among 65,536 random 32-bit values, 0.5 collisions are expected; more than 8 have a probability of about 1e-9.
         assert!(count - seen.len() <= 8, "{} collisions", count - seen.len());
     }
 }

@@ -1,14 +1,15 @@
-//! Which samplers made a report.
+//! A fingerprint that identifies the version of the random samplers that produced a report.
 
 use super::{Dist, Draw, Draws, philox};
 use crate::base::{Name, Span};
 
-/// Samples of each kind that go into the fingerprint.
+/// Number of values from each sampler that are hashed into the fingerprint.
 const SAMPLES: u64 = 64;
 
-/// A fingerprint of every sampler: the same wherever the samplers give the same values.
+/// Returns a hash of the output of every random sampler.
 ///
-/// It stands in reports and certificates. Two programs of the same fingerprint draw the same luck from a seed.
+/// Reports and proof certificates include it. Two builds with the same fingerprint generate the same random values from
+/// the same seed.
 pub fn fingerprint() -> [u8; 16] {
     let draws = Draws::new(0, KINDS.len());
     let mut state = [0, 0];
@@ -24,7 +25,7 @@ pub fn fingerprint() -> [u8; 16] {
     bytes
 }
 
-/// One of every sampler, small and large cases apart.
+/// One call to each sampler, with separate entries for small and large parameters.
 const KINDS: &[fn(&mut Draw) -> u64] = &[
     |draw| draw.bits() ^ draw.bits().rotate_left(1),
     |draw| draw.below(u64::MAX / 3 * 2),
@@ -50,7 +51,7 @@ mod tests {
 
     #[test]
     fn the_samplers_are_those_of_version_1() {
-        // A change here changes the luck of every seed: it belongs into the changelog.
+        // If this value changes, every seed produces different results. Record the change in the changelog.
         assert_eq!(u128::from_le_bytes(fingerprint()), 0x8fba_f894_e78f_3387_a241_ea4d_6830_a1eb);
     }
 }

@@ -1,16 +1,17 @@
-//! Logarithms of the probabilities of counts, accurate also where the counts are huge.
+//! Log probability mass functions of discrete distributions, accurate even for very large counts.
 //!
-//! The textbook form subtracts log factorials and at a count of 1e12 has lost all but two digits. The saddle-point
-//! form has not: C. Loader, "Fast and accurate computation of binomial probabilities", 2000, as in R's `dbinom`.
+//! The textbook formulas subtract log factorials and keep only two significant digits at a count of 1e12. The
+//! saddle-point form used here stays accurate: C. Loader, "Fast and accurate computation of binomial probabilities",
+//! 2000, as in R's `dbinom`.
 
-/// Half the logarithm of 2 pi.
+/// The constant `ln(2 * pi) / 2`.
 const HALF_LN_TAU: f64 = 0.918_938_533_204_672_8;
-/// From here on five terms of Stirling's series are exact to 1e-15.
+/// Smallest argument for which five terms of Stirling's series are accurate to 1e-15.
 const STIRLING_FROM: f64 = 16.0;
-/// Closer to each other than this share, the deviance comes from its series.
+/// `deviance` uses a series expansion when `|k - mean|` is less than this fraction of `k + mean`.
 const NEAR: f64 = 0.1;
 
-/// ln P(X = k) for a Poisson count of this mean; `k` whole, `mean` above 0.
+/// Returns `ln P(X = k)` for a Poisson distribution. `k` must be an integer and `mean` must be positive.
 pub(super) fn ln_poisson(k: f64, mean: f64) -> f64 {
     if k <= 0.0 {
         return -mean;
@@ -18,10 +19,11 @@ pub(super) fn ln_poisson(k: f64, mean: f64) -> f64 {
     -stirling_error(k) - deviance(k, mean) - HALF_LN_TAU - 0.5 * libm::log(k)
 }
 
-/// ln P(X = k) for a binomial count of `n` trials with probability `p`; 0 <= k <= n, 0 < p < 1.
+/// Returns `ln P(X = k)` for a binomial distribution with `n` trials and success probability `p`. Requires `0 <= k <=
+/// n` and `0 < p < 1`.
 ///
-/// Also where `k` or `n` is not whole, with gamma functions in the place of factorials, as in the beta distribution.
-/// Relative error of the probability about 1e-13, however large the counts.
+/// `k` and `n` need not be integers: gamma functions then replace the factorials, as in the beta distribution. The
+/// relative error of the probability is about 1e-13, regardless of the size of the counts.
 pub fn ln_binomial(k: f64, n: f64, p: f64) -> f64 {
     let (rest, q) = (n - k, 1.0 - p);
     if k <= 0.0 {
@@ -34,13 +36,14 @@ pub fn ln_binomial(k: f64, n: f64, p: f64) -> f64 {
     bulk - deviance(k, n * p) - deviance(rest, n * q) - HALF_LN_TAU - 0.5 * (libm::log(k) + libm::log(rest / n))
 }
 
-/// ln P(X = k) for the marked among `taken` out of `total` of which `marked` are; all whole, 0 < taken < total.
+/// Returns `ln P(X = k)`, where X is the number of marked items in a sample of `taken` items from a population of
+/// `total`, of which `marked` are marked. All arguments must be integers, with `0 < taken < total`.
 pub(super) fn ln_hypergeometric(k: f64, total: f64, marked: f64, taken: f64) -> f64 {
     let p = taken / total;
     ln_binomial(k, marked, p) + ln_binomial(taken - k, total - marked, p) - ln_binomial(taken, total, p)
 }
 
-/// What Stirling's formula lacks: ln k! - ln(sqrt(2 pi k) (k/e)^k), for k >= 0; 0 for 0.
+/// Returns the error of Stirling's approximation, `ln k! - ln(sqrt(2 pi k) (k/e)^k)`, for `k > 0`, and 0 for `k = 0`.
 fn stirling_error(k: f64) -> f64 {
     if k <= 0.0 {
         return 0.0;
@@ -53,7 +56,8 @@ fn stirling_error(k: f64) -> f64 {
     (1.0 / 12.0 - (1.0 / 360.0 - series / square) / square) / k
 }
 
-/// k ln(k / mean) + mean - k, without cancellation where the two are close; both above 0.
+/// Returns `k ln(k / mean) + mean - k`, avoiding floating-point cancellation when `k` is close to `mean`. Both must be
+/// positive.
 fn deviance(k: f64, mean: f64) -> f64 {
     let (difference, sum) = (k - mean, k + mean);
     if difference.abs() >= NEAR * sum {
@@ -114,7 +118,7 @@ mod tests {
         let mean = 1e12;
         for offset in [-3e6, -1.0, 0.0, 5e5, 4e6] {
             let k = mean + offset;
-            // P(k) / P(k - 1) = mean / k.
+            // For a Poisson distribution, P(k) / P(k - 1) = mean / k.
             let step = ln_poisson(k, mean) - ln_poisson(k - 1.0, mean);
             assert!((step - libm::log1p((mean - k) / k)).abs() < 1e-12, "{offset}: {step:e}");
         }

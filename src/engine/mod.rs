@@ -1,4 +1,4 @@
-//! Floor 2: the machinery of a discrete-event run. It knows nothing of Kubernetes.
+//! Discrete-event simulation primitives: the event queue, timers and random sampling. Independent of Kubernetes.
 
 mod counts;
 pub mod dist;

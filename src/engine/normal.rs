@@ -1,14 +1,15 @@
 //! Quantiles of the normal distribution.
 
-/// The value below which a normal variate of mean 0 and variance 1 lies with probability `p`.
+/// Returns the `p`-quantile (inverse CDF) of the standard normal distribution.
 ///
-/// Relative error about 1e-16. Infinite at 0 and 1, and outside of them. M. J. Wichura, "Algorithm AS 241: The
-/// percentage points of the normal distribution", Applied Statistics 37(3), 1988, routine PPND16.
+/// The relative error is about 1e-16. The result is infinite for `p <= 0` and `p >= 1`. M. J. Wichura, "Algorithm AS
+/// 241: The percentage points of the normal distribution", Applied Statistics 37(3), 1988, routine PPND16.
 pub fn quantile(p: f64) -> f64 {
     if is_in_the_middle(p) { of_the_middle(p) } else { of_a_tail(p) }
 }
 
-/// The same of several. Most lie in the middle, and are worked out side by side.
+/// Returns the standard normal quantiles of several probabilities. Applies the central approximation to all of them in
+/// one batch, then recomputes the few that are in a tail.
 pub(super) fn quantiles<const N: usize>(shares: [f64; N]) -> [f64; N] {
     let mut all = shares;
     all.iter_mut().for_each(|p| *p = of_the_middle(*p));
@@ -92,7 +93,7 @@ const FAR: Rational = [
 mod tests {
     use super::*;
 
-    /// The probability below `x`, by the complementary error function.
+    /// The standard normal CDF at `x`, computed with the complementary error function.
     fn probability(x: f64) -> f64 {
         libm::erfc(-x / std::f64::consts::SQRT_2) / 2.0
     }
@@ -102,7 +103,7 @@ mod tests {
         for exponent in 1..300 {
             let p = libm::exp(-f64::from(exponent) * 2.3);
             let error = probability(quantile(p)) / p - 1.0;
-            // The distribution function turns a relative error e of x into x * x * e of p.
+            // The CDF amplifies a relative error e in x to a relative error of x * x * e in p.
             assert!(error.abs() < 1e-12, "p = {p:e}: {error:e}");
         }
         for step in 1..1000 {
@@ -114,7 +115,7 @@ mod tests {
 
     #[test]
     fn known_quantiles_come_out() {
-        // AS 241, test cases of the paper.
+        // Test cases from Wichura's paper on algorithm AS 241.
         assert!((quantile(0.25) - -0.674_489_750_196_081_7).abs() < 1e-15);
         assert!((quantile(0.001) - -3.090_232_306_167_814).abs() < 1e-14);
         assert!((quantile(1e-20) - -9.262_340_089_798_408).abs() < 1e-14);

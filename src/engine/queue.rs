@@ -1,7 +1,7 @@
-//! The event queue: earliest first, and among equal times in order of arrival.
+//! The event queue: events are popped in time order, and events with equal times in push order.
 //!
-//! A radix ladder without parameters. The nearest events stand sorted in the `bottom`; all others lie unsorted
-//! in the buckets of a ladder, whose levels are the 6-bit digits of the time:
+//! It is a radix ladder queue that needs no tuning. The earliest events are kept sorted in the `bottom` list. All
+//! others are stored unsorted in the buckets of a ladder, which has one level for each 6-bit digit of the timestamp:
 //!
 //! ```text
 //!             now             limit                                                  time ->
@@ -11,63 +11,63 @@
 //!   level 2                                            [ee][ ][e][ ]     4 us, and so on, 11 levels
 //! ```
 //!
-//! An event's level is that of the highest digit in which its time differs from `base`, so every level lies
-//! wholly after the one below. When the bottom is empty the first bucket is sorted into it, or, if that is a big
-//! one, first spread over the levels below. When the bottom grows too long, its later part goes down the ladder.
-//! Each event thus moves a few times whatever the distances: constant cost where a heap pays a logarithm. Small
-//! queues never leave the bottom, which is then one sorted list.
+//! An event's level is the highest digit in which its time differs from `base`, so all events in a level are later
+//! than those in the level below. When `bottom` is empty, the earliest bucket is sorted into it; a large bucket is
+//! first redistributed over the lower levels. When `bottom` grows too long, its later entries move into the ladder.
+//! Each event therefore moves only a few times, which gives constant cost per event where a heap's is logarithmic.
+//! A small queue uses only `bottom` and is simply a sorted list.
 //!
-//! After the ladder queue of Tang, Goh and Thng (ACM TOMACS 15(3), 2005) and the radix heap of Ahuja, Mehlhorn,
+//! Based on the ladder queue of Tang, Goh and Thng (ACM TOMACS 15(3), 2005) and the radix heap of Ahuja, Mehlhorn,
 //! Orlin and Tarjan (J. ACM 37(2), 1990).
 
 use std::mem;
 
 use crate::base::Time;
 
-/// Bits of a digit; a level has one bucket for each value of its digit.
+/// Bits of the timestamp that each ladder level covers. A level has one bucket for each value of these bits.
 const DIGIT_BITS: u32 = 6;
-/// Buckets of a level.
+/// Number of buckets in each ladder level.
 const DIGITS: usize = 1 << DIGIT_BITS;
-/// Levels that cover 64 bits of time.
+/// Number of ladder levels needed to cover a 64-bit timestamp.
 const LEVELS: usize = 64_usize.div_ceil(DIGIT_BITS as usize);
-/// A bucket of no more entries is sorted at once; a bigger one is spread first.
+/// Largest bucket that is sorted directly. A larger bucket is first redistributed over the lower ladder levels.
 const SORT_AT_MOST: usize = 32;
-/// Above this length the bottom accepts new entries at its end only, or is split.
+/// Above this length, the sorted `bottom` list is split before an entry is inserted into its middle.
 const BOTTOM_AT_MOST: usize = 64;
-/// So many entries are moved aside one by one for an event that is soon due.
+/// Maximum number of entries that the fast insertion path shifts, one at a time, for an event that is due soon.
 const NEAR: usize = 8;
-/// An emptied bucket with room for more entries gives its memory back.
+/// An emptied bucket is deallocated if its capacity exceeds this many entries.
 const KEEP_CAPACITY: usize = 128;
 
-/// A queue of events in total order: by time, then by sequence.
+/// A priority queue of events, ordered by time and then by push order.
 ///
-/// Time is monotone: what has been popped is past, and nothing may be pushed before it. An event of 8 bytes makes
-/// entries of 24; small events keep large runs in the cache.
+/// Time is monotonic: an event must not be scheduled before the last popped one. An 8-byte event makes a 24-byte entry;
+/// keeping events small keeps large runs in the CPU cache.
 #[derive(Clone, Debug)]
 pub struct Queue<E> {
-    /// Sorted; from `head` on, the entries not after `limit`.
+    /// The earliest entries, sorted. From `head` on, it holds all pending entries with a time up to `limit`.
     bottom: Vec<Entry<E>>,
-    /// How many entries at the front of `bottom` have left.
+    /// Number of entries at the front of `bottom` that have already been popped.
     head: usize,
-    /// Entries up to and including this time belong to the bottom.
+    /// Entries with a time up to and including this one go into `bottom`; later ones go into `levels`.
     limit: u64,
-    /// The time the ladder measures from; not after `now`.
+    /// The reference time from which an entry's ladder level is computed. Never later than `now`.
     base: u64,
-    /// When the last popped event fired.
+    /// The time of the last popped event, in nanoseconds.
     now: u64,
-    /// Time of the earliest entry of the ladder, where it is known.
+    /// Cached time of the earliest entry in `levels`, or `None` if it has not been computed.
     ladder_first: Option<u64>,
-    /// Bit `i` stands for "level `i` has entries".
+    /// Bit `i` is set if level `i` has entries.
     occupied: u32,
     levels: [Level<E>; LEVELS],
     len: usize,
     next_seq: u64,
 }
 
-/// The buckets of one digit; without memory until the first entry comes.
+/// One level of the ladder queue, with a bucket for each value of a 6-bit timestamp digit. Allocated on first use.
 #[derive(Debug)]
 struct Level<E> {
-    /// Bit `i` stands for "bucket `i` has entries".
+    /// Bit `i` is set if bucket `i` has entries.
     occupied: u64,
     buckets: Vec<Vec<Entry<E>>>,
 }
@@ -85,19 +85,19 @@ struct Entry<E> {
     event: E,
 }
 
-/// An event that has left the queue.
+/// An event removed from the queue, with its time and sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Popped<E> {
-    /// When it fires.
+    /// The time at which the event fires.
     pub at: Time,
-    /// Its place in the order of all pushes of this run; the first push has 0.
+    /// The event's position in push order, starting at 0.
     pub seq: u64,
-    /// What happens.
+    /// The event's payload.
     pub event: E,
 }
 
 impl<E: Copy> Queue<E> {
-    /// An empty queue. Takes no memory from the heap before the first push.
+    /// Creates an empty queue. Does not allocate until the first push.
     pub fn new() -> Self {
         Queue {
             bottom: Vec::new(),
@@ -113,9 +113,10 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Adds an event and returns its sequence number.
+    /// Schedules an event and returns its sequence number.
     ///
-    /// `at` must not lie before the last popped time: debug builds panic, release builds let it fire at once.
+    /// `at` must not be earlier than the last popped time. If it is, debug builds panic and release builds schedule the
+    /// event for the current time.
     #[inline]
     pub fn push(&mut self, at: Time, event: E) -> u64 {
         debug_assert!(
@@ -135,8 +136,9 @@ impl<E: Copy> Queue<E> {
         seq
     }
 
-    /// Adds an event as if that had been done when only so many were [`pushed`](Queue::pushed): before those of its time
-    /// that came later. All events before `at` must have left, and none may be added before it.
+    /// Schedules an event as if it had been pushed when the [`pushed`](Queue::pushed) count was `pushed`, so that it
+    /// fires before events with the same time that were pushed later. No event earlier than `at` may be pending or be
+    /// pushed afterwards.
     pub(crate) fn push_as_of(&mut self, pushed: u64, at: Time, event: E) {
         debug_assert!(
             self.next_time().is_none_or(|next| next >= at),
@@ -153,7 +155,7 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Removes the earliest event.
+    /// Removes and returns the earliest event.
     #[inline(always)]
     pub fn pop(&mut self) -> Option<Popped<E>> {
         if self.head == self.bottom.len() {
@@ -169,7 +171,7 @@ impl<E: Copy> Queue<E> {
         Some(Popped { at: Time::from_nanos(entry.time), seq: entry.seq, event: entry.event })
     }
 
-    /// The time of the earliest event.
+    /// Returns the time of the earliest pending event.
     #[inline]
     pub fn next_time(&mut self) -> Option<Time> {
         if let Some(entry) = self.bottom.get(self.head) {
@@ -178,7 +180,7 @@ impl<E: Copy> Queue<E> {
         if self.len == 0 {
             return None;
         }
-        // The bottom is not refilled here: until an event is popped, one before it may still be pushed.
+        // Do not refill `bottom` here: until the next pop, the caller may still push an earlier event.
         let first = self.ladder_first();
         self.ladder_first = Some(first);
         Some(Time::from_nanos(first))
@@ -189,17 +191,18 @@ impl<E: Copy> Queue<E> {
         self.len
     }
 
-    /// Whether nothing is pending.
+    /// Returns whether no event is pending.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// How many events have ever been pushed.
+    /// Returns the total number of events pushed so far, including those already popped.
     pub fn pushed(&self) -> u64 {
         self.next_seq
     }
 
-    /// Puts an entry into the bottom. It has the highest sequence number of all, so it goes after its equals.
+    /// Inserts an entry into the sorted `bottom` list. The entry has the highest sequence number, so it goes after
+    /// entries with the same time.
     #[inline]
     fn insert(&mut self, entry: Entry<E>) {
         if self.head == self.bottom.len() {
@@ -221,7 +224,8 @@ impl<E: Copy> Queue<E> {
         if self.head == 0 || self.bottom[near].time <= entry.time {
             return self.insert_far(entry);
         }
-        // Most events are messages, due before nearly all that waits: they take the room of one that has left.
+        // Most events are messages that are due before almost all pending events, so shift the few earlier entries into
+        // the slot of the last popped one.
         self.head -= 1;
         let mut place = self.head;
         while self.bottom[place + 1].time <= entry.time {
@@ -234,7 +238,7 @@ impl<E: Copy> Queue<E> {
     fn insert_far(&mut self, entry: Entry<E>) {
         if self.bottom.len() - self.head > BOTTOM_AT_MOST {
             self.split_bottom(entry.time);
-            // The split moved at least the last entry away, which was later than this one.
+            // The split moved at least the last entry, which is later than the new one, into the ladder.
             return if entry.time > self.limit { self.place(entry) } else { self.insert_sorted(entry) };
         }
         self.insert_sorted(entry);
@@ -254,7 +258,8 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Moves the bottom to the front of its memory before it would have to grow.
+    /// Discards popped entries from the front of `bottom` to avoid reallocating, if it is full and at least half
+    /// popped.
     #[inline]
     fn reclaim_front(&mut self) {
         if self.bottom.len() == self.bottom.capacity() && self.head * 2 >= self.bottom.len() {
@@ -263,8 +268,8 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Shortens the bottom to make room for an entry at `time`, which is before the last one: lowers the limit
-    /// and gives what lies beyond to the ladder. Equal times stay together.
+    /// Shortens `bottom` before an entry at `time` is inserted into its middle: lowers `limit` and moves the later
+    /// entries into the ladder. Entries with equal times stay together.
     fn split_bottom(&mut self, time: u64) {
         let first = self.bottom[self.head].time;
         let middle = self.bottom[self.head + SORT_AT_MOST].time;
@@ -276,7 +281,7 @@ impl<E: Copy> Queue<E> {
             first
         };
         if self.occupied == 0 {
-            // With entries in the ladder the base must stay: they lie where they do in relation to it.
+            // `base` may change only while the ladder is empty, because entries' buckets are computed relative to it.
             self.base = self.now;
         }
         let keep = self.head + self.bottom[self.head..].partition_point(|entry| entry.time <= self.limit);
@@ -286,7 +291,7 @@ impl<E: Copy> Queue<E> {
         self.bottom.truncate(keep);
     }
 
-    /// Puts an entry beyond the limit into the ladder.
+    /// Puts an entry that is later than `limit` into its ladder bucket.
     #[inline]
     fn place(&mut self, entry: Entry<E>) {
         if let Some(first) = &mut self.ladder_first {
@@ -304,20 +309,20 @@ impl<E: Copy> Queue<E> {
         level.buckets[digit].push(entry);
     }
 
-    /// Level and digit of the first bucket; the ladder must have entries.
+    /// Returns the level and index of the earliest non-empty bucket. The ladder must not be empty.
     fn first_bucket(&self) -> (u32, usize) {
         let level = self.occupied.trailing_zeros();
         (level, self.levels[level as usize].occupied.trailing_zeros() as usize)
     }
 
-    /// The time of the earliest entry of the ladder, which must have entries.
+    /// Returns the time of the earliest entry in the ladder, which must not be empty.
     fn ladder_first(&self) -> u64 {
         let (level, digit) = self.first_bucket();
         let bucket = &self.levels[level as usize].buckets[digit];
         self.ladder_first.unwrap_or_else(|| earliest(bucket))
     }
 
-    /// Takes the first bucket out of the ladder, which must have entries.
+    /// Removes and returns a bucket's entries, and updates the occupancy bit masks.
     fn take_bucket(&mut self, level: u32, digit: usize) -> Vec<Entry<E>> {
         let rung = &mut self.levels[level as usize];
         rung.occupied &= !(1 << digit);
@@ -327,7 +332,7 @@ impl<E: Copy> Queue<E> {
         mem::take(&mut rung.buckets[digit])
     }
 
-    /// Returns the memory of an emptied bucket to it, unless it is large.
+    /// Puts an emptied bucket's allocation back for reuse, unless its capacity exceeds `KEEP_CAPACITY`.
     fn give_back(&mut self, level: u32, digit: usize, mut bucket: Vec<Entry<E>>) {
         if bucket.capacity() <= KEEP_CAPACITY {
             bucket.clear();
@@ -335,7 +340,7 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Fills the empty bottom with the first bucket of the ladder, which must have entries.
+    /// Refills the empty `bottom` list from the earliest bucket of the ladder, which must not be empty.
     #[inline(never)]
     fn refill(&mut self) {
         self.head = 0;
@@ -346,7 +351,7 @@ impl<E: Copy> Queue<E> {
         loop {
             let (level, digit) = self.first_bucket();
             let bucket = self.take_bucket(level, digit);
-            // A bucket of level 0 holds one time only, in order of arrival.
+            // All entries of a level-0 bucket have the same time and are already in push order.
             if level > 0 && bucket.len() > SORT_AT_MOST {
                 self.spread(level, digit, bucket);
                 continue;
@@ -369,7 +374,7 @@ impl<E: Copy> Queue<E> {
         }
     }
 
-    /// Spreads a big bucket over the levels below, all of which are empty.
+    /// Redistributes a large bucket's entries over the lower ladder levels, which must all be empty.
     fn spread(&mut self, level: u32, digit: usize, bucket: Vec<Entry<E>>) {
         self.base = self.ladder_first.take().unwrap_or_else(|| earliest(&bucket));
         for &entry in &bucket {
@@ -380,13 +385,13 @@ impl<E: Copy> Queue<E> {
 }
 
 impl<E> Entry<E> {
-    /// Time and sequence as one number, so that one comparison orders them.
+    /// Packs the time and sequence number into one sort key.
     fn key(&self) -> u128 {
         (u128::from(self.time) << 64) | u128::from(self.seq)
     }
 }
 
-/// The digit of `time` at `level`.
+/// Returns the 6-bit digit of `time` that selects its bucket at `level`.
 fn digit_of(time: u64, level: u32) -> usize {
     (time >> (level * DIGIT_BITS)) as usize % DIGITS
 }
@@ -409,7 +414,7 @@ mod tests {
 
     use super::*;
 
-    /// The same contract by the plainest means.
+    /// A simple `BTreeMap` implementation of the event queue, to compare the real one against.
     #[derive(Clone, Default)]
     struct Reference {
         pending: BTreeMap<(u64, u64), u32>,
@@ -430,9 +435,9 @@ mod tests {
 
     #[derive(Clone, Debug)]
     enum Step {
-        /// That many events, each so long after the last popped one.
+        /// Pushes `.0` events, all due `.1` nanoseconds after the last popped event.
         Push(u32, u64),
-        /// Events spread over a span, in no order.
+        /// Pushes `.0` events at pseudo-random times within the next `.1` nanoseconds.
         Scatter(u32, u64),
         Pop(u32),
         Look,

@@ -1,38 +1,40 @@
-//! Cancelling by generation: an event that names an old generation is ignored when it fires.
+//! Cancellable timers. Each timer event carries a generation number and is ignored if that number is outdated when the
+//! event fires.
 
-/// Which arming of a timer an event belongs to.
+/// A counter that identifies one arming of a timer, so that events from earlier armings can be ignored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Generation(pub u32);
 
-/// A timer whose pending event can be cancelled without searching the queue.
+/// A timer whose pending event can be cancelled without searching the event queue.
 ///
-/// The event carries the [`Generation`] that [`arm`](Timer::arm) returned; whoever receives the event asks
-/// [`is_current`](Timer::is_current) and drops it if not. Generations repeat after 2^32 armings and cancellations:
-/// no event may stay pending that long.
+/// The event carries the [`Generation`] that [`arm`](Timer::arm) returned. The event handler calls
+/// [`is_current`](Timer::is_current) and drops the event if it is outdated. Generations wrap after 2^32 armings and
+/// cancellations, so no event may stay pending that long.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timer {
     generation: Generation,
 }
 
 impl Timer {
-    /// A timer that has never been armed.
+    /// Creates a timer that has never been armed.
     pub const fn new() -> Timer {
         Timer { generation: Generation(0) }
     }
 
-    /// Starts anew and cancels what was pending.
+    /// Cancels any pending event and returns the generation to store in the new one.
     #[must_use = "store the returned generation in the scheduled timer event"]
     pub fn arm(&mut self) -> Generation {
         self.cancel();
         self.generation
     }
 
-    /// Cancels what is pending.
+    /// Cancels the pending event by making its generation outdated.
     pub fn cancel(&mut self) {
         self.generation.0 = self.generation.0.wrapping_add(1);
     }
 
-    /// Whether an event of this generation still counts: nothing was armed or cancelled since.
+    /// Returns whether an event with this generation is still valid, that is, the timer has not been rearmed or
+    /// cancelled since.
     pub const fn is_current(self, generation: Generation) -> bool {
         self.generation.0 == generation.0
     }
