@@ -2,17 +2,17 @@
 
 use crate::engine::ln_binomial_mass;
 
-/// Terms of the continued fraction; it needs about the square root of the larger parameter.
+/// Maximum number of continued-fraction terms. Convergence takes about the square root of the larger parameter.
 const TERMS_MAX: u32 = 1_000_000;
-/// Keeps the fraction away from a division by zero.
+/// Replaces near-zero denominators in the continued fraction to avoid division by zero.
 const TINY: f64 = 1e-300;
-/// Two steps that agree this far end the fraction.
+/// The continued fraction has converged when a step changes it by less than this relative amount.
 const CLOSE: f64 = 1e-15;
 
-/// I_x(a, b): the probability that a beta variate of these parameters is at most `x`. `a` and `b` above 0.
+/// Returns `I_x(a, b)`, the CDF of the beta distribution at `x`. `a` and `b` must be positive.
 ///
-/// Relative error below 1e-12 up to parameters of a million: the factor before the fraction is a binomial
-/// probability in Loader's form, the fraction is that of NIST DLMF 8.17.22 by Lentz's method.
+/// The relative error is below 1e-12 for parameters up to one million. The prefactor is a binomial probability in
+/// Loader's form, and the continued fraction (NIST DLMF 8.17.22) is evaluated by Lentz's method.
 pub(super) fn regularised(x: f64, a: f64, b: f64) -> f64 {
     if x.is_nan() || x <= 0.0 {
         return 0.0;
@@ -20,7 +20,7 @@ pub(super) fn regularised(x: f64, a: f64, b: f64) -> f64 {
     if x >= 1.0 {
         return 1.0;
     }
-    // The fraction converges fast below the mean; above it, the other tail is taken.
+    // The continued fraction converges quickly below the mean. Above the mean, compute the opposite tail instead.
     match x <= (a + 1.0) / (a + b + 2.0) {
         true => lower(x, a, b).min(1.0),
         false => (1.0 - lower(1.0 - x, b, a)).max(0.0),

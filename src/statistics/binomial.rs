@@ -1,8 +1,8 @@
-//! Binomial probabilities, and exact limits for a rate that was counted.
+//! Binomial tail probabilities, and exact confidence limits for an observed proportion.
 
 use super::{Interval, beta};
 
-/// Halvings of [0, 1] until a float tells no more apart, also near 0.
+/// Maximum number of bisection steps on `[0, 1]`: enough to reach floating-point precision, even near 0.
 const HALVINGS: u32 = 200;
 
 /// P(X <= k) for `n` trials that each succeed with probability `p`.
@@ -19,11 +19,12 @@ pub fn at_least(k: u64, n: u64, p: f64) -> f64 {
     }
 }
 
-/// The largest rate that `k` successes in `n` trials do not refute: one-sided, at this confidence (0 to 1).
+/// Returns the one-sided upper confidence limit of the success rate, given `k` successes in `n` trials. `confidence` is
+/// between 0 and 1.
 ///
-/// The true rate is at most this, except with probability `1 - confidence`. With none in n it is 1 - a^(1/n), about
-/// 3 / n at 95 %. C. J. Clopper and E. S. Pearson, Biometrika 26, 1934. Only for an `n` set beforehand; whoever
-/// looks on while counting needs [`sequential`](super::sequential).
+/// The true rate exceeds the limit with probability at most `1 - confidence`. For `k = 0` the limit is `1 - (1 -
+/// confidence)^(1/n)`, about `3 / n` at 95%. C. J. Clopper and E. S. Pearson, Biometrika 26, 1934. Valid only if `n` is
+/// fixed in advance; to stop based on interim results, use [`sequential`](super::sequential).
 pub fn upper_limit(k: u64, n: u64, confidence: f64) -> f64 {
     let risk = 1.0 - confidence;
     match k {
@@ -33,7 +34,8 @@ pub fn upper_limit(k: u64, n: u64, confidence: f64) -> f64 {
     }
 }
 
-/// The smallest rate that `k` successes in `n` trials do not refute: one-sided, at this confidence (0 to 1).
+/// Returns the one-sided lower confidence limit of the success rate, given `k` successes in `n` trials. `confidence` is
+/// between 0 and 1.
 pub fn lower_limit(k: u64, n: u64, confidence: f64) -> f64 {
     let risk = 1.0 - confidence;
     match k {
@@ -43,13 +45,15 @@ pub fn lower_limit(k: u64, n: u64, confidence: f64) -> f64 {
     }
 }
 
-/// The two-sided Clopper-Pearson interval of a rate: half the risk on either side.
+/// Returns the two-sided Clopper-Pearson confidence interval of the success rate, with equal error probability in each
+/// tail.
 pub fn clopper_pearson(k: u64, n: u64, confidence: f64) -> Interval {
     let one_sided = 1.0 - (1.0 - confidence) / 2.0;
     Interval { low: lower_limit(k, n, one_sided), high: upper_limit(k, n, one_sided) }
 }
 
-/// The fewest successes in `n` trials that a rate of `p` explains: fewer come with probability at most `risk`.
+/// Returns the smallest plausible number of successes in `n` trials with success probability `p`: fewer successes occur
+/// with probability at most `risk`.
 pub fn fewest(n: u64, p: f64, risk: f64) -> u64 {
     let (mut low, mut high) = (0, n);
     while low < high {
@@ -59,7 +63,7 @@ pub fn fewest(n: u64, p: f64, risk: f64) -> u64 {
     low
 }
 
-/// The first value of [0, 1] from which on `holds`, by halving.
+/// Finds by bisection the smallest value in `[0, 1]` for which the monotonic predicate `holds` is true.
 pub(super) fn first(holds: impl Fn(f64) -> bool) -> f64 {
     let (mut low, mut high) = (0.0_f64, 1.0_f64);
     for _ in 0..HALVINGS {
@@ -95,15 +99,16 @@ mod tests {
 
     #[test]
     fn limits_are_those_of_published_tables() {
-        // 10 of 100 at 95 %: 4.90 to 17.62 % (Clopper and Pearson's tables; R's binom.test).
+        // The 95% interval for 10 successes in 100 trials is 4.90% to 17.62% (Clopper and Pearson's tables; R's
+        // binom.test).
         let interval = clopper_pearson(10, 100, 0.95);
         close(interval.low, 0.049_004_689, 1e-6);
         close(interval.high, 0.176_222_598, 1e-6);
-        // 5 of 10: 18.7086 to 81.2914 %.
+        // The 95% interval for 5 successes in 10 trials is 18.7086% to 81.2914%.
         let interval = clopper_pearson(5, 10, 0.95);
         close(interval.low, 0.187_086_03, 1e-6);
         close(interval.high, 0.812_913_97, 1e-6);
-        // None failed in 10,000: below 3 in 10,000.
+        // With no failures in 10,000 trials, the 95% upper limit is just below 3 in 10,000.
         close(upper_limit(0, 10_000, 0.95), 2.995_283_6e-4, 1e-6);
         close(upper_limit(0, 2_995, 0.95), 0.001, 1e-3);
         close(lower_limit(20, 20, 0.95), libm::pow(0.05, 0.05), 1e-12);
@@ -111,7 +116,7 @@ mod tests {
 
     #[test]
     fn a_95_percent_interval_covers_926_of_1000_times_or_fewer_less_than_once_in_a_thousand() {
-        // 926 or fewer: 0.000648; 927 or fewer: 0.001006 (summed term by term elsewhere).
+        // Summed independently, term by term: P(X <= 926) = 0.000648 and P(X <= 927) = 0.001006.
         assert_eq!(fewest(1_000, 0.95, 0.001), 927);
         close(at_most(926, 1_000, 0.95), 6.476_167_4e-4, 1e-7);
         close(at_most(927, 1_000, 0.95), 1.005_977_3e-3, 1e-7);
@@ -132,7 +137,7 @@ mod tests {
     #[test]
     fn a_million_trials_are_no_trouble() {
         let interval = clopper_pearson(20_000, 1_000_000, 0.9999);
-        // The normal approximation: 3.8906 deviations of 1.4e-4.
+        // By the normal approximation, the half-width is 3.8906 standard errors of 1.4e-4.
         close(interval.width(), 2.0 * 3.890_6 * 1.4e-4, 1e-3);
         assert!(interval.contains(0.02));
     }

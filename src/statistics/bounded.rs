@@ -1,11 +1,11 @@
-//! Intervals for the mean of independent values in [0, 1], such as probabilities of loss averaged over seeds.
+//! Confidence intervals for the mean of independent values in `[0, 1]`, such as loss probabilities averaged over seeds.
 //!
-//! Both hold for every law on [0, 1] and every number of values that was set beforehand; none is a normal
-//! approximation. Values outside of [0, 1] count as the nearer end.
+//! Both intervals are valid for any distribution on `[0, 1]` and any sample size fixed in advance; neither is a normal
+//! approximation. Values outside `[0, 1]` are clamped.
 
 use super::Interval;
 
-/// The mean of some values with what its intervals need.
+/// Accumulates the count, sum and sum of squares of a sample, to compute its mean and confidence intervals.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Mean {
     count: u64,
@@ -14,7 +14,8 @@ pub struct Mean {
 }
 
 impl Mean {
-    /// One more value. Sums depend on the order in their last bits: push in seed order.
+    /// Adds a value, clamped to `[0, 1]`. Floating-point sums depend on order, so push in seed order for reproducible
+    /// results.
     pub fn push(&mut self, value: f64) {
         let value = value.clamp(0.0, 1.0);
         self.count += 1;
@@ -22,17 +23,17 @@ impl Mean {
         self.squares += value * value;
     }
 
-    /// How many values there are.
+    /// Returns the sample size.
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// Their mean; 0 for none.
+    /// Returns the sample mean, or 0 if the sample is empty.
     pub fn mean(&self) -> f64 {
         if self.count == 0 { 0.0 } else { self.sum / self.count as f64 }
     }
 
-    /// Their sample variance, with n - 1; 0 for fewer than two.
+    /// Returns the unbiased sample variance (divided by `n - 1`), or 0 for fewer than two values.
     pub fn variance(&self) -> f64 {
         match self.count {
             0 | 1 => 0.0,
@@ -40,20 +41,22 @@ impl Mean {
         }
     }
 
-    /// Where the true mean lies, at this confidence, from the number of values alone.
+    /// Returns Hoeffding's confidence interval for the true mean. Its width depends only on the sample size and the
+    /// confidence.
     ///
-    /// Half the width is sqrt(ln(2 / risk) / 2n). W. Hoeffding, Journal of the American Statistical Association 58,
-    /// 1963. All of [0, 1] for no values.
+    /// The half-width is `sqrt(ln(2 / risk) / 2n)`, where `risk = 1 - confidence`. W. Hoeffding, Journal of the
+    /// American Statistical Association 58, 1963. Returns `[0, 1]` for an empty sample.
     pub fn hoeffding(&self, confidence: f64) -> Interval {
         let half = libm::sqrt(libm::log(2.0 / (1.0 - confidence)) / (2.0 * self.count as f64));
         self.around(half)
     }
 
-    /// Where the true mean lies, at this confidence, from the sample variance: far narrower where values hardly vary.
+    /// Returns the empirical Bernstein confidence interval for the true mean. It is much narrower than Hoeffding's when
+    /// the sample variance `V` is small.
     ///
-    /// Half the width is sqrt(2 V ln(4 / risk) / n) + 7 ln(4 / risk) / 3(n - 1). A. Maurer and M. Pontil, "Empirical
-    /// Bernstein bounds and sample variance penalization", COLT 2009, theorem 4 on either side. All of [0, 1] for
-    /// fewer than two values.
+    /// The half-width is `sqrt(2 V ln(4 / risk) / n) + 7 ln(4 / risk) / 3(n - 1)`, where `risk = 1 - confidence`. A.
+    /// Maurer and M. Pontil, "Empirical Bernstein bounds and sample variance penalization", COLT 2009, theorem 4
+    /// applied to both sides. Returns `[0, 1]` for fewer than two values.
     pub fn empirical_bernstein(&self, confidence: f64) -> Interval {
         if self.count < 2 {
             return Interval { low: 0.0, high: 1.0 };
@@ -81,7 +84,7 @@ mod tests {
 
     #[test]
     fn hoeffding_needs_738_values_for_five_percent_at_95() {
-        // Half the width is at most 0.05 from n = ln(40) / (2 x 0.0025) = 737.8 on, as UPPAAL's manual has it.
+        // The half-width is at most 0.05 for n >= ln(40) / (2 x 0.0025) = 737.8, which matches the UPPAAL manual.
         let half = |n: usize| of(vec![0.5; n]).hoeffding(0.95).width() / 2.0;
         assert!(half(738) <= 0.05 && half(737) > 0.05);
     }
@@ -103,7 +106,8 @@ mod tests {
 
     #[test]
     fn intervals_hold_the_true_mean_as_often_as_they_promise() {
-        // Uniform squared: mean 1/3. 500 samples of 200 values at 90 %; both are known to be cautious.
+        // A squared uniform value has mean 1/3. Test 500 samples of 200 values at 90% confidence; both intervals are
+        // known to be conservative.
         let draws = Draws::new(3, 1);
         let misses = (0..500).filter(|sample| {
             let values = (0..200).map(|i| draws.at(0, Name(*sample), i).unit()).map(|unit| unit * unit);

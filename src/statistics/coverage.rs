@@ -1,27 +1,30 @@
-//! Do measured values lie in the simulated central intervals as often as they should, no less and no more?
+//! Tests whether measured values fall inside the simulated prediction intervals as often as expected, neither less nor
+//! more often.
 
 use std::ops::RangeInclusive;
 
 use super::Tails;
 use crate::base::Ratio;
 
-/// The central interval of simulated values, and how often another value of the same law lies inside.
+/// A central prediction interval of simulated values, with the probability that a new value from the same distribution
+/// falls inside it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Central<T> {
-    /// Lowest value inside.
+    /// The inclusive lower bound of the interval.
     pub low: T,
-    /// Highest value inside.
+    /// The inclusive upper bound of the interval.
     pub high: T,
-    /// The least and the most that the chance of a value inside can be. They differ by ties at the ends.
+    /// Lower and upper bounds on the probability that a new value falls inside the interval. They differ because of
+    /// possible ties at the endpoints.
     pub chance: (f64, f64),
 }
 
 impl<T: Ord + Copy> Central<T> {
-    /// The interval between the order statistics that cut half of `1 - share` off either end of `ascending`.
-    /// `None` for no values.
+    /// Returns the interval that remains after trimming the fraction `(1 - share) / 2` from each end of the sorted
+    /// sample `ascending`, or `None` if the sample is empty.
     ///
-    /// By exchangeability, a new value lies between the i-th and the j-th of N with chance at least (j - i) / (N + 1)
-    /// when the ends count and at most that when they do not, whatever the law.
+    /// By exchangeability, for any distribution, a new value falls between the i-th and j-th of N values with
+    /// probability at least `(j - i) / (N + 1)` if the endpoints are included, and at most that if they are excluded.
     pub fn of(ascending: &[T], share: Ratio) -> Option<Central<T>> {
         debug_assert!(ascending.is_sorted(), "the sample values are not sorted in ascending order");
         let last = ascending.len().checked_sub(1)?;
@@ -31,47 +34,48 @@ impl<T: Ord + Copy> Central<T> {
         let inside =
             ascending.partition_point(|value| *value <= high) - ascending.partition_point(|value| *value < low);
         let slots = (ascending.len() + 1) as f64;
-        // Ties at the ends leave open on which side of them a new one would count.
+        // A new value that ties with an endpoint could rank on either side of it, so only bounds can be given.
         let least = inside.saturating_sub(1) as f64 / slots;
         let most = (inside + 1) as f64 / slots;
         Some(Central { low, high, chance: (least, most) })
     }
 
-    /// Whether a value lies inside, ends included.
+    /// Returns whether `value` is inside the interval, endpoints included.
     pub fn contains(&self, value: T) -> bool {
         self.range().contains(&value)
     }
 
-    /// From the lowest to the highest value inside.
+    /// Returns the interval as an inclusive range.
     pub fn range(&self) -> RangeInclusive<T> {
         self.low..=self.high
     }
 }
 
-/// One measured value: whether it lies in its central interval, and how likely that was.
+/// Whether one measured value fell inside its prediction interval, and the probability of that happening.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Placed {
-    /// Whether it lies inside.
+    /// Whether the measured value is inside its prediction interval.
     pub inside: bool,
-    /// As in [`Central::chance`].
+    /// Bounds on the probability of falling inside the interval; see [`Central::chance`].
     pub chance: (f64, f64),
 }
 
-/// How the values of one repetition depend on one another.
+/// The statistical dependence between values measured in the same repetition of an experiment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dependence {
-    /// Not at all: every value counts.
+    /// The values are independent, so the test uses all of them.
     Independent,
-    /// In an unknown way, so one value of each repetition counts: the first of the first, the second of the second
-    /// and so on in turn, a choice that does not look at the values.
+    /// The dependence is unknown, so the test uses one value from each repetition. It is chosen round-robin, regardless
+    /// of the data: the first value of the first repetition, the second of the second, and so on.
     OneOfEach,
 }
 
-/// The exact test of coverage over repetitions of measured values.
+/// Runs an exact test of how many measured values fall inside their prediction intervals.
 ///
-/// `low` is small where too few lie inside (the model is wrong or too narrow), `high` where too many do (it is too
-/// wide). The number inside is a sum of independent trials with different chances, whose distribution is computed in
-/// full; each tail takes the end of [`Central::chance`] that makes it larger, so ties never make it lie.
+/// The p-value `low` is small if too few are inside (the model is wrong or its intervals are too narrow), and `high` is
+/// small if too many are (the intervals are too wide). The count is a sum of independent trials with different
+/// probabilities, and its distribution is computed exactly. Each tail uses the bound of [`Central::chance`] that makes
+/// it larger, so the test is conservative with ties.
 pub fn coverage(repetitions: &[Vec<Placed>], dependence: Dependence) -> Tails {
     let chosen: Vec<Placed> = match dependence {
         Dependence::Independent => repetitions.iter().flatten().copied().collect(),
@@ -85,7 +89,7 @@ pub fn coverage(repetitions: &[Vec<Placed>], dependence: Dependence) -> Tails {
     Tails { low: tails(|placed| placed.chance.0).low, high: tails(|placed| placed.chance.1).high }
 }
 
-/// The probabilities of 0, 1, 2, ... successes in trials of these chances.
+/// Returns the probabilities of 0, 1, 2, ... successes in independent trials with the given success probabilities.
 fn number_inside(chances: impl Iterator<Item = f64>) -> Vec<f64> {
     let mut weights = vec![1.0];
     for chance in chances {
@@ -137,7 +141,7 @@ mod tests {
         let once = coverage(&same, Dependence::OneOfEach);
         assert!((once.low - 0.001).abs() < 1e-12, "three values, not thirty");
         let turns = vec![trials(1, 1, 0.9), Vec::new(), trials(1, 1, 0.9)];
-        // The first of the first is inside, the second of the next is not.
+        // The test picks value 1 of the first repetition (inside) and value 2 of the next non-empty one (outside).
         assert!((coverage(&turns, Dependence::OneOfEach).low - 0.19).abs() < 1e-12);
         assert_eq!(coverage(&[], Dependence::OneOfEach), Tails::CERTAIN);
     }

@@ -1,4 +1,4 @@
-//! The discrete Fourier transform, always summed in the same order.
+//! A fast Fourier transform with a fixed summation order, for reproducible results.
 
 use std::f64::consts::TAU;
 use std::ops::{Add, Mul, Sub};
@@ -39,9 +39,10 @@ impl Mul for Complex {
     }
 }
 
-/// Replaces `values` by the sums over s of `values[s] exp(-2 pi i f s / length)`. The length is a power of two.
+/// Computes the discrete Fourier transform in place: `values[f]` becomes the sum over `s` of `values[s] exp(-2 pi i f s
+/// / length)`. The length must be a power of two.
 ///
-/// J. W. Cooley and J. W. Tukey, Mathematics of Computation 19, 1965, in place.
+/// J. W. Cooley and J. W. Tukey, Mathematics of Computation 19, 1965.
 pub(super) fn transform(values: &mut [Complex]) {
     let length = values.len();
     debug_assert!(length.is_power_of_two(), "the FFT length must be a power of two, but is {length}");
@@ -70,7 +71,7 @@ pub(super) fn transform(values: &mut [Complex]) {
     }
 }
 
-/// exp(-2 pi i k / length) for the first half of all k.
+/// Returns the FFT twiddle factors `exp(-2 pi i k / length)` for `k` in `0..length / 2`.
 fn roots(length: usize) -> Vec<Complex> {
     let root = |k: usize| {
         let angle = -TAU * (k as f64 / length as f64);

@@ -1,9 +1,9 @@
-//! Holm's step-down correction for many tests at once.
+//! Holm's step-down correction for multiple hypothesis tests.
 
-/// The p-values corrected for their number: each may be compared with the family error itself.
+/// Returns Holm-adjusted p-values, which can be compared directly with the family-wise error rate.
 ///
-/// The chance of refusing even one true hypothesis is then at most the family error, however the tests depend on one
-/// another. Same order as given; at most 1. S. Holm, Scandinavian Journal of Statistics 6, 1979.
+/// The probability of rejecting any true hypothesis is then at most that rate, even if the tests are dependent. The
+/// results are in input order and capped at 1. S. Holm, Scandinavian Journal of Statistics 6, 1979.
 pub fn adjusted(p_values: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..p_values.len()).collect();
     order.sort_by(|one, other| p_values[*one].total_cmp(&p_values[*other]));
@@ -16,7 +16,7 @@ pub fn adjusted(p_values: &[f64]) -> Vec<f64> {
     adjusted
 }
 
-/// Which hypotheses are refused at this family error, in the order given.
+/// Returns, in input order, whether each hypothesis is rejected at the family-wise error rate `family_error`.
 pub fn refused(p_values: &[f64], family_error: f64) -> Vec<bool> {
     adjusted(p_values).into_iter().map(|p| p <= family_error).collect()
 }
@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn adjusted_values_are_those_worked_by_hand() {
-        // 0.01 x 4 = 0.04; 0.02 x 3 = 0.06; 0.03 x 2 = 0.06; 0.04 x 1 lifted to 0.06.
+        // Adjusted p-values: 0.01 x 4 = 0.04; 0.02 x 3 = 0.06; 0.03 x 2 = 0.06; 0.04 x 1, raised to the previous 0.06.
         let hand = [0.06, 0.04, 0.06, 0.06];
         let ours = adjusted(&[0.03, 0.01, 0.04, 0.02]);
         assert!(ours.iter().zip(hand).all(|(one, other)| (one - other).abs() < 1e-15), "{ours:?}");
@@ -37,7 +37,7 @@ mod tests {
 
     #[test]
     fn the_first_that_passes_saves_all_above_it() {
-        // 0.001 x 3 is refused at 1 %; 0.006 x 2 is not, so 0.009 x 1 is not either.
+        // At the 1% level, 0.001 x 3 is rejected. 0.006 x 2 is not, so the procedure stops and 0.009 x 1 is not either.
         assert_eq!(refused(&[0.009, 0.001, 0.006], 0.01), [false, true, false]);
     }
 

@@ -1,26 +1,26 @@
-//! Intervals of estimates.
+//! Confidence intervals.
 
-/// A closed interval in which a figure lies, at a confidence that its maker states.
+/// A closed confidence interval. The confidence level is chosen when the interval is computed and is not stored.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Interval {
-    /// Lower end.
+    /// The inclusive lower bound.
     pub low: f64,
-    /// Upper end.
+    /// The inclusive upper bound.
     pub high: f64,
 }
 
 impl Interval {
-    /// Whether `value` lies inside, ends included.
+    /// Returns whether `value` is inside the interval, endpoints included.
     pub fn contains(&self, value: f64) -> bool {
         (self.low..=self.high).contains(&value)
     }
 
-    /// How wide it is.
+    /// Returns `high - low`.
     pub fn width(&self) -> f64 {
         self.high - self.low
     }
 
-    /// The part of it that lies in [0, 1].
+    /// Clamps both bounds to `[0, 1]`.
     pub(super) fn in_unit(self) -> Interval {
         Interval { low: self.low.clamp(0.0, 1.0), high: self.high.clamp(0.0, 1.0) }
     }

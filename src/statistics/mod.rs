@@ -1,15 +1,16 @@
-//! Floor 2: statistics on finished figures. Pure functions of numbers; they know neither runs nor Kubernetes.
+//! Statistical tests and confidence intervals: pure numeric functions, independent of the simulator and of Kubernetes.
 //!
-//! Tests answer with [`Tails`], intervals are [`Interval`]s. All sums run in a fixed order on `libm`, so that one
-//! input gives one answer, byte for byte, on any machine.
+//! Tests return [`Tails`], and confidence intervals are [`Interval`]s. Sums use a fixed order and math functions come
+//! from `libm`, so results are bit-identical on every platform.
 //!
-//! # Why no library
+//! # Why not use a library
 //!
-//! `statrs` (0.19) is the crate that is kept best. It reaches `ln`, `exp` and `ln_gamma` through `num-traits`, whose
-//! `std` feature, which any other crate of the build may switch on (drawing does), turns them into the platform's:
-//! figures would differ between machines and between builds with and without the command. Its incomplete beta also
-//! stops after 140 terms, too few from some ten thousand trials on. So the incomplete beta function is here, on
-//! `libm`; `statrs` is an oracle in the tests. No crate has exact tied rank tests or the sequential methods.
+//! `statrs` (0.19) is the best-maintained crate. It calls `ln`, `exp` and `ln_gamma` through `num-traits`, which uses
+//! the platform's implementations when any crate in the build enables its `std` feature (the plotting dependency does).
+//! Results would then differ between platforms, and between builds with and without the CLI. Its incomplete beta
+//! function also stops after 140 terms, which is too few above roughly ten thousand trials. This module therefore
+//! implements that function on `libm` and uses `statrs` only as a test oracle. No crate provides exact rank tests with
+//! ties, or the sequential methods.
 
 mod beta;
 pub mod binomial;

@@ -1,15 +1,16 @@
-//! Exact tests of paired differences: two plans on the same bad luck.
+//! Exact tests for paired samples, such as two upgrade plans simulated with the same seeds.
 
 use super::{Tails, binomial};
 
-/// Up to this many differences the distribution of Wilcoxon's statistic is computed in full: n^3 / 3 additions.
+/// Largest sample size for which the Wilcoxon signed-rank distribution is computed exactly, at a cost of `n^3 / 3`
+/// additions.
 pub const EXACT_UP_TO: usize = 500;
 
-/// McNemar's exact test of yes-or-no outcomes: only the pairs that differ count.
+/// Runs McNemar's exact test for paired pass/fail outcomes. Only pairs whose outcomes differ count.
 ///
-/// `only_first` pairs failed under the first plan alone, `only_second` under the second alone. `low` is small where
-/// the first fails too seldom to be chance, `high` where it fails too often. Q. McNemar, Psychometrika 12, 1947,
-/// by the binomial law.
+/// `only_first` pairs failed only under the first plan, and `only_second` only under the second. The p-value `low` is
+/// small if the first plan fails significantly less often, and `high` if it fails significantly more often. Q. McNemar,
+/// Psychometrika 12, 1947, using the binomial distribution.
 pub fn mcnemar(only_first: u64, only_second: u64) -> Tails {
     let pairs = only_first + only_second;
     if pairs == 0 {
@@ -18,18 +19,20 @@ pub fn mcnemar(only_first: u64, only_second: u64) -> Tails {
     Tails { low: binomial::at_most(only_first, pairs, 0.5), high: binomial::at_least(only_first, pairs, 0.5) }
 }
 
-/// The exact sign test: are positive differences as frequent as negative ones? Differences of 0 do not count.
+/// Runs the exact sign test of whether positive and negative differences are equally likely. Zero differences are
+/// ignored.
 pub fn sign(differences: &[i64]) -> Tails {
     let positive = differences.iter().filter(|difference| **difference > 0).count();
     let negative = differences.iter().filter(|difference| **difference < 0).count();
     mcnemar(positive as u64, negative as u64)
 }
 
-/// Wilcoxon's signed-rank test by mid-ranks: are the differences symmetric about 0? Differences of 0 do not count.
+/// Runs the Wilcoxon signed-rank test, with mid-ranks, of whether the differences are symmetric about 0. Zero
+/// differences are ignored.
 ///
-/// Exact with ties up to [`EXACT_UP_TO`] differences; beyond, the normal approximation with the variance that the
-/// ties leave and half a step of continuity, good to three digits. `high` is small where positive differences
-/// prevail. F. Wilcoxon, Biometrics Bulletin 1, 1945.
+/// The test is exact, including ties, for up to [`EXACT_UP_TO`] differences. Larger samples use the normal
+/// approximation with tie and continuity corrections, which is accurate to three digits. The p-value `high` is small if
+/// positive differences dominate. F. Wilcoxon, Biometrics Bulletin 1, 1945.
 pub fn signed_rank(differences: &[i64]) -> Tails {
     let (ranks, positive) = doubled_ranks(differences);
     if ranks.is_empty() {
@@ -39,7 +42,7 @@ pub fn signed_rank(differences: &[i64]) -> Tails {
         return approximated(&ranks, positive);
     }
     let most: usize = ranks.iter().sum();
-    // Probabilities, not counts: halved with every rank, so nothing overflows.
+    // Track probabilities, halved for each rank, instead of counts, which would overflow.
     let mut weights = vec![0.0; most + 1];
     weights[0] = 1.0;
     let mut reached = 0;
@@ -53,7 +56,8 @@ pub fn signed_rank(differences: &[i64]) -> Tails {
     Tails::at(positive, &weights)
 }
 
-/// Twice the mid-ranks of the sizes of the differences other than 0, and the sum over the positive ones.
+/// Returns the doubled mid-ranks of the absolute non-zero differences, and the sum of those ranks over the positive
+/// differences.
 fn doubled_ranks(differences: &[i64]) -> (Vec<usize>, usize) {
     let mut sizes: Vec<(u64, bool)> =
         differences.iter().filter(|one| **one != 0).map(|one| (one.unsigned_abs(), *one > 0)).collect();
@@ -71,31 +75,33 @@ fn approximated(ranks: &[usize], positive: usize) -> Tails {
     let middle = ranks.iter().sum::<usize>() as f64 / 2.0;
     let squares: f64 = ranks.iter().map(|rank| (rank * rank) as f64).sum();
     let deviation = libm::sqrt(squares) / 2.0;
-    // The sums of doubled ranks lie 2 apart where there are no ties, so half a step is 1.
+    // Continuity correction: without ties, sums of doubled ranks are 2 apart, so half a step is 1.
     let below = |bound: f64| 0.5 * libm::erfc((middle - bound) / deviation / std::f64::consts::SQRT_2);
     Tails { low: below(positive as f64 + 1.0).min(1.0), high: (1.0 - below(positive as f64 - 1.0)).max(0.0) }
 }
 
-/// The interval of the median difference, from the smallest to the largest value inside.
+/// Returns the inclusive bounds of a confidence interval for the median difference.
 ///
-/// Between two order statistics by the binomial law: at least this confidence for any law, symmetric or not, tied or
-/// not. `None` when there are too few differences for the confidence asked, or none.
+/// The bounds are order statistics chosen with the binomial distribution, so the interval has at least the requested
+/// confidence for any distribution, even an asymmetric one or one with ties. Returns `None` if there are too few
+/// differences for that confidence.
 pub fn median_interval(differences: &[i64], confidence: f64) -> Option<(i64, i64)> {
     let mut ascending = differences.to_vec();
     ascending.sort_unstable();
     let count = ascending.len() as u64;
     let risk = (1.0 - confidence) / 2.0;
-    // The median lies below the (cut + 1)-th value only if at most `cut` of all lie below the median.
+    // The true median is below the (cut + 1)-th smallest value only if at most `cut` values are below the median.
     let cut = (0..count / 2 + 1).take_while(|cut| binomial::at_most(*cut, count, 0.5) <= risk).last()?;
     let last = ascending.len().checked_sub(1)?;
     let cut = cut as usize;
     (2 * cut <= last).then(|| (ascending[cut], ascending[last - cut]))
 }
 
-/// The correlation of two paired samples, -1 to 1: how much luck they share. `None` where one does not vary, or
-/// lengths differ.
+/// Returns the Pearson correlation (-1 to 1) of two paired samples, or `None` if either is constant or their lengths
+/// differ.
 ///
-/// Comparing on common luck takes 1 - rho times the runs of independent ones, for equal variances.
+/// With equal variances and correlation `rho`, a comparison on shared seeds needs `1 - rho` times as many runs as one
+/// on independent seeds.
 pub fn correlation(first: &[f64], second: &[f64]) -> Option<f64> {
     let count = first.len() as f64;
     if first.len() != second.len() || first.len() < 2 {
@@ -114,7 +120,7 @@ mod tests {
 
     #[test]
     fn mcnemar_is_the_binomial_test_of_the_pairs_that_differ() {
-        // 1 against 9: 11 / 1024 on one side.
+        // With 1 versus 9 discordant pairs, the one-sided p-value is 11 / 1024.
         let tails = mcnemar(1, 9);
         assert!((tails.low - 11.0 / 1024.0).abs() < 1e-14);
         assert!((tails.two_sided() - 22.0 / 1024.0).abs() < 1e-14);
@@ -143,7 +149,8 @@ mod tests {
 
     #[test]
     fn critical_values_are_those_of_wilcoxons_table() {
-        // n = 10, two-sided 5 %: T = 8 is refused, T = 9 is not; n = 20: 52 and 53.
+        // At the two-sided 5% level, the null hypothesis is rejected for T = 8 but not 9 when n = 10, and for T = 52
+        // but not 53 when n = 20.
         let with_rank_sum = |n: i64, mut negative: i64| {
             let mut differences: Vec<i64> = (1..=n).collect();
             for difference in differences.iter_mut().rev() {
@@ -170,7 +177,8 @@ mod tests {
 
     #[test]
     fn the_interval_of_the_median_is_that_of_the_published_table() {
-        // n = 10 at 95 %: the 2nd and 9th values; n = 20: the 6th and 15th; 5 values are too few.
+        // The 95% interval spans the 2nd to 9th values for n = 10 and the 6th to 15th for n = 20. Five values are too
+        // few.
         let ten: Vec<i64> = (1..=10).collect();
         assert_eq!(median_interval(&ten, 0.95), Some((2, 9)));
         let twenty: Vec<i64> = (1..=20).rev().collect();

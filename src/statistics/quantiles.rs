@@ -1,14 +1,15 @@
 //! Sample quantiles.
 //!
-//! Type 7 of R. J. Hyndman and Y. Fan, "Sample quantiles in statistical packages", The American Statistician 50(4),
-//! 1996, the default of R and NumPy: linear between the order statistics, the smallest at 0 and the largest at 1.
+//! Uses type 7 from R. J. Hyndman and Y. Fan, "Sample quantiles in statistical packages", The American Statistician
+//! 50(4), 1996, the default in R and NumPy: linear interpolation between order statistics, with the minimum at 0 and
+//! the maximum at 1.
 
 use crate::base::{Ratio, Span};
 
 const WHOLE: u128 = 1_000_000;
 
-/// The quantile `p` of values in ascending order, exact in integers and rounded to the nearest; halves go up.
-/// `None` for no values.
+/// Returns the `p`-quantile of a sorted sample, or `None` if it is empty. Uses exact integer arithmetic and rounds half
+/// up.
 pub fn of_integers(ascending: &[u64], p: Ratio) -> Option<u64> {
     debug_assert!(ascending.is_sorted(), "the sample values are not sorted in ascending order");
     let last = ascending.len().checked_sub(1)?;
@@ -19,20 +20,21 @@ pub fn of_integers(ascending: &[u64], p: Ratio) -> Option<u64> {
     Some(low + u64::try_from(beyond).unwrap_or(u64::MAX))
 }
 
-/// The quantile `p` of spans in ascending order, to the nanosecond. `None` for no spans.
+/// Returns the `p`-quantile of sorted durations, rounded to the nanosecond, or `None` if there are none.
 pub fn of_spans(ascending: &[Span], p: Ratio) -> Option<Span> {
     let nanos: Vec<u64> = ascending.iter().map(|span| span.as_nanos()).collect();
     of_integers(&nanos, p).map(Span::nanos)
 }
 
-/// The quantile `p` of values in ascending order. `None` for no values.
+/// Returns the `p`-quantile of a sorted sample, or `None` if it is empty.
 pub fn of_floats(ascending: &[f64], p: Ratio) -> Option<f64> {
     debug_assert!(ascending.is_sorted(), "the sample values are not sorted in ascending order");
     let last = ascending.len().checked_sub(1)?;
     let place = last as u128 * u128::from(p.ppm()).min(WHOLE);
     let (below, part) = ((place / WHOLE) as usize, place % WHOLE);
     let (low, high) = (ascending[below], ascending[(below + 1).min(last)]);
-    // The share is a float of at most 20 bits over a constant: exact enough to be the same everywhere.
+    // The interpolation weight is an integer of at most 20 bits divided by a constant, so it is the same on every
+    // platform.
     Some(if part == 0 { low } else { low + (high - low) * (part as f64 / WHOLE as f64) })
 }
 
@@ -46,7 +48,7 @@ mod tests {
 
     #[test]
     fn quantiles_are_those_of_r_type_7() {
-        // quantile(c(1, 2, 4, 8, 16), c(0, .05, .25, .5, .9, .95, 1)): 1, 1.2, 2, 4, 12.8, 14.4, 16.
+        // In R, quantile(c(1, 2, 4, 8, 16), c(0, .05, .25, .5, .9, .95, 1)) gives 1, 1.2, 2, 4, 12.8, 14.4, 16.
         let values = [1.0, 2.0, 4.0, 8.0, 16.0];
         for (p, expected) in [(0, 1.0), (5, 1.2), (25, 2.0), (50, 4.0), (90, 12.8), (95, 14.4), (100, 16.0)] {
             let ours = of_floats(&values, percent(p)).expect("there are values");

@@ -1,38 +1,41 @@
-//! Exact two-sample rank tests: a few measured values against many simulated ones, ties included.
+//! Exact two-sample rank tests, with ties, for comparing a few measured values with many simulated ones.
 //!
-//! Under the null hypothesis that all values come from one law, every choice of which of the pooled values are the
-//! measured ones is equally likely. The tests compute the distribution of a sum of scores over all these choices,
-//! given the ties that there are, so they keep their level for any law and any number of values.
+//! Under the null hypothesis that all values come from one distribution, every subset of the pooled values of the right
+//! size is equally likely to be the measured sample. The tests compute the distribution of a sum of rank scores over
+//! all such subsets, conditional on the observed ties, so they keep their significance level for any distribution and
+//! sample size.
 //!
-//! The sum over chosen scores has the generating function e_n(z^s1, z^s2, ...), an elementary symmetric polynomial.
-//! It is evaluated at roots of unity by Newton's identities from power sums, which all come out of one Fourier
-//! transform, and a second transform turns it into probabilities: n^3 N steps instead of the n^2 N^2 of a plain
-//! dynamic programme. Two values against a thousand take some 0.2 ms, sixteen some ms.
+//! The generating function of that sum is the elementary symmetric polynomial `e_n(z^s1, z^s2, ...)`. It is evaluated
+//! at the roots of unity by applying Newton's identities to power sums, which one Fourier transform yields. A second
+//! transform converts the result into probabilities. This takes `n^3 N` steps instead of the `n^2 N^2` of plain dynamic
+//! programming. Testing two values against a thousand takes about 0.2 ms; sixteen take a few milliseconds.
 
 use super::Tails;
 use super::fourier::{Complex, transform};
 
-/// Transforms cancel down to about this; smaller probabilities are reported as this.
+/// The precision limit of the Fourier transforms. Smaller p-values are reported as this value.
 const SMALLEST: f64 = 1e-11;
 
-/// Mann-Whitney and Wilcoxon's test of location by mid-ranks.
+/// Runs the Mann-Whitney-Wilcoxon test for a difference in location, using mid-ranks.
 ///
-/// `low` is small where the few lie below the many, `high` where they lie above. Without values on either side,
-/// nothing can be told: both are 1. H. B. Mann and D. R. Whitney, Annals of Mathematical Statistics 18, 1947.
+/// The p-value `low` is small if the values in `few` tend to be smaller than those in `many`, and `high` if they tend
+/// to be larger. Both are 1 if either sample is empty. H. B. Mann and D. R. Whitney, Annals of Mathematical Statistics
+/// 18, 1947.
 pub fn location<T: Ord + Copy>(few: &[T], many: &[T]) -> Tails {
     test(few, many, |rank, _| rank)
 }
 
-/// Ansari and Bradley's test of dispersion: how far the mid-ranks lie from the middle of the pooled values.
+/// Runs the Ansari-Bradley test for a difference in dispersion, based on each mid-rank's distance from the middle rank.
 ///
-/// `low` is small where the few lie closer to the middle than the many (the many are too wide), `high` where they
-/// lie further out (the many are too narrow, or lie elsewhere). A. R. Ansari and R. A. Bradley, Annals of
-/// Mathematical Statistics 31, 1960.
+/// The p-value `low` is small if `few` is closer to the pooled median than `many` (`many` is too wide), and `high` if
+/// it is further out (`many` is too narrow or shifted). A. R. Ansari and R. A. Bradley, Annals of Mathematical
+/// Statistics 31, 1960.
 pub fn dispersion<T: Ord + Copy>(few: &[T], many: &[T]) -> Tails {
     test(few, many, |rank, count| rank.abs_diff(count + 1))
 }
 
-/// Sums of `score(doubled mid-rank, number of values)` over the few, against all choices of as many values.
+/// Runs an exact permutation test whose statistic is the sum of `score(doubled mid-rank, pooled sample size)` over
+/// `few`.
 fn test<T: Ord + Copy>(few: &[T], many: &[T], score: impl Fn(usize, usize) -> usize) -> Tails {
     if few.is_empty() || many.is_empty() {
         return Tails::CERTAIN;
@@ -42,7 +45,7 @@ fn test<T: Ord + Copy>(few: &[T], many: &[T], score: impl Fn(usize, usize) -> us
     let scores: Vec<usize> = ranks.iter().map(|rank| score(*rank, count)).collect();
     let observed: usize = of_few.iter().map(|rank| score(*rank, count)).sum();
     let total: usize = scores.iter().sum();
-    // The few and the rest carry one total between them: count over the smaller side.
+    // The two samples' scores add up to a fixed total, so compute the distribution for the smaller sample.
     let tails = match few.len() <= many.len() {
         true => tails(&scores, few.len(), observed),
         false => {
@@ -53,7 +56,7 @@ fn test<T: Ord + Copy>(few: &[T], many: &[T], score: impl Fn(usize, usize) -> us
     Tails { low: tails.low.max(SMALLEST), high: tails.high.max(SMALLEST) }
 }
 
-/// Twice the mid-ranks of all values in ascending order, and those of the few. Ranks count from 1.
+/// Returns the doubled mid-ranks of the pooled sample in ascending order, and those of `few` alone. Ranks start at 1.
 fn mid_ranks<T: Ord + Copy>(few: &[T], many: &[T]) -> (Vec<usize>, Vec<usize>) {
     let mut pooled: Vec<(T, bool)> = few.iter().map(|value| (*value, true)).collect();
     pooled.extend(many.iter().map(|value| (*value, false)));
@@ -67,11 +70,11 @@ fn mid_ranks<T: Ord + Copy>(few: &[T], many: &[T]) -> (Vec<usize>, Vec<usize>) {
     (ranks, of_few)
 }
 
-/// Where `observed` stands among the sums of `chosen` of the scores.
+/// Returns the tail probabilities of `observed` among the sums of all subsets of `chosen` scores.
 fn tails(scores: &[usize], chosen: usize, observed: usize) -> Tails {
     let mut scores = scores.to_vec();
     scores.sort_unstable();
-    // Scores from 0 in the smallest steps, so that the sums are few.
+    // Shift the scores to start at 0 and divide them by their GCD, to minimize the range of possible sums.
     let least = scores[0];
     let step = scores.iter().fold(0, |step, score| greatest_common_divisor(step, score - least)).max(1);
     let observed = (observed - chosen * least) / step;
@@ -82,7 +85,7 @@ fn tails(scores: &[usize], chosen: usize, observed: usize) -> Tails {
     Tails::at(observed - lowest, &weights)
 }
 
-/// The probabilities of the sums `lowest..=highest` over choices of `chosen` of the scores.
+/// Returns the probability of each sum in `lowest..=highest` for a random subset of `chosen` scores.
 fn distribution(scores: &[usize], chosen: usize, lowest: usize, highest: usize) -> Vec<f64> {
     let length = (highest - lowest + 1).next_power_of_two();
     let mut powers = vec![Complex::default(); length];
@@ -95,7 +98,7 @@ fn distribution(scores: &[usize], chosen: usize, lowest: usize, highest: usize) 
     let mut here = vec![Complex::default(); chosen];
     let mut sums = vec![Complex::ONE; chosen + 1];
     for frequency in 0..=length / 2 {
-        // The k-th power sum at this frequency is the first one at k times the frequency.
+        // The k-th power sum at this frequency equals the first power sum at k times the frequency.
         let mut place = 0;
         for power in &mut here {
             place = (place + frequency) & (length - 1);
@@ -116,9 +119,10 @@ fn distribution(scores: &[usize], chosen: usize, lowest: usize, highest: usize) 
     (lowest..=highest).map(|sum| (image[sum & (length - 1)].re / length as f64).max(0.0)).collect()
 }
 
-/// Newton's identities for the share of all choices of `size` among `count`: the factors of the terms, per size.
+/// Returns the coefficients of Newton's identities for each subset size from 1 to `chosen`, out of `count` scores.
 ///
-/// e_m = 1/m sum (-1)^(k-1) e_(m-k) p_k, each e_m divided by the number of its choices so that no factor overflows.
+/// The identity is `e_m = 1/m sum (-1)^(k-1) e_(m-k) p_k`. Each `e_m` is divided by the number of subsets of size `m`
+/// to prevent overflow.
 fn ratios(count: usize, chosen: usize) -> Vec<Vec<f64>> {
     let of_size = |size: usize| {
         let mut choices = -1.0 / size as f64;
@@ -139,7 +143,7 @@ fn greatest_common_divisor(one: usize, other: usize) -> usize {
 mod tests {
     use super::*;
 
-    /// Both tails of a sum of scores by going through every choice.
+    /// Computes both tail probabilities of the score sum by brute-force enumeration of all subsets.
     fn enumerated(few: &[u32], many: &[u32], score: fn(usize, usize) -> usize) -> Tails {
         let (ranks, of_few) = mid_ranks(few, many);
         let count = ranks.len();
@@ -154,7 +158,7 @@ mod tests {
         Tails { low: low / all, high: high / all }
     }
 
-    /// The number of choices per sum by the plain dynamic programme.
+    /// Counts the subsets of `chosen` scores that have each sum, by plain dynamic programming.
     fn counted(scores: &[usize], chosen: usize) -> Vec<f64> {
         let most: usize = scores.iter().sum();
         let mut ways = vec![vec![0.0; most + 1]; chosen + 1];
@@ -204,9 +208,10 @@ mod tests {
 
     #[test]
     fn critical_values_are_those_of_the_published_tables() {
-        // Mann-Whitney, two-sided 5 %: for 5 and 5 values U = 2 is refused, U = 3 is not; for 8 and 10, 17 and 18.
+        // At the two-sided 5% level, Mann-Whitney rejects U = 2 but not 3 for sample sizes 5 and 5, and U = 17 but not
+        // 18 for sizes 8 and 10.
         let with_u = |n: u32, m: u32, u: u32| {
-            // The few above all, except that some of the many lie above one or more of them.
+            // Build samples in which `few` is larger than `many` in all but `u` pairs of values.
             let few: Vec<u32> = (0..n).map(|i| 1_000 + i * 100).collect();
             let above = (0..m).map(|i| (i, u.saturating_sub(i * n).min(n)));
             let many: Vec<u32> = above.map(|(i, few_below)| 950 + few_below * 100 + i).collect();
@@ -214,7 +219,7 @@ mod tests {
         };
         assert!(with_u(5, 5, 2) <= 0.05 && with_u(5, 5, 3) > 0.05);
         assert!(with_u(8, 10, 17) <= 0.05 && with_u(8, 10, 18) > 0.05);
-        // 5 values all above 5 others: 2 / C(10, 5).
+        // If 5 values all exceed 5 others, the two-sided p-value is 2 / C(10, 5).
         assert!((with_u(5, 5, 0) - 2.0 / 252.0).abs() < 1e-12);
     }
 
@@ -241,7 +246,7 @@ mod tests {
     fn the_least_probable_results_are_told_to_the_last_choice() {
         let many: Vec<u32> = (10..1_010).collect();
         let tails = location(&[1, 2], &many);
-        // One choice in C(1002, 2) = 501,501.
+        // Only one of the C(1002, 2) = 501,501 subsets is this extreme.
         assert!((tails.low * 501_501.0 - 1.0).abs() < 1e-6, "{tails:?}");
         assert!((tails.high - 1.0).abs() < 1e-12);
         let sixteen: Vec<u32> = (2_000..2_016).collect();

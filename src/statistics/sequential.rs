@@ -1,38 +1,40 @@
-//! Deciding while counting: is the rate of failure below a bound? Valid although one stops when it suits.
+//! Sequential tests of whether a failure rate is below a bound. They remain valid when stopped based on interim
+//! results.
 //!
-//! Count runs in the order of their seeds, never in the order they finish: otherwise quick runs bias the end, and the
-//! verdict depends on how many ran side by side. All figures come from the two counts, not from running sums, so they
-//! are the same however the runs were batched.
+//! Count runs in seed order, never in completion order. Otherwise fast runs bias the result, and the verdict depends on
+//! the degree of parallelism. All statistics are computed from the two counts rather than from running sums, so they do
+//! not depend on how runs were batched.
 
 use super::{Interval, beta, binomial};
 
-/// Weight of either outcome in the prior of the mixtures: Jeffreys' for a rate.
+/// Both parameters of the Jeffreys prior, Beta(0.5, 0.5), over the failure rate.
 const PRIOR: f64 = 0.5;
 
-/// The share of the stake that is on a rate of zero, where a rate below the bound is bet on. Ours: any share keeps the
-/// promise; this one costs ln(10 / 9), 0.11 / bound runs, where nothing fails.
+/// The mixture weight given to a failure rate of zero when testing that the rate is below the bound. The value is our
+/// choice: any weight keeps the test valid. When no run fails, this one costs `ln(10 / 9) / bound`, about `0.11 /
+/// bound`, extra runs.
 const ON_ZERO: f64 = 0.9;
 
-/// Runs that were counted, in seed order.
+/// The number of runs and of failures so far, counted in seed order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Count {
-    /// How many failed.
+    /// Number of runs that failed.
     pub failed: u64,
-    /// How many there were.
+    /// Total number of runs.
     pub runs: u64,
 }
 
-/// What a sequential test has come to.
+/// The conclusion of a sequential test of a failure rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// The rate of failure is acceptable.
+    /// The failure rate is acceptably low.
     Below,
-    /// The rate of failure is not.
+    /// The failure rate is too high.
     Above,
 }
 
 impl Count {
-    /// One more run.
+    /// Records the outcome of one run.
     pub fn push(&mut self, failed: bool) {
         self.runs += 1;
         self.failed += u64::from(failed);
@@ -43,19 +45,22 @@ impl Count {
     }
 }
 
-/// Wald's sequential probability ratio test of a rate of failure. A. Wald, Annals of Mathematical Statistics 16, 1945.
+/// Wald's sequential probability ratio test for a failure rate. A. Wald, Annals of Mathematical Statistics 16, 1945.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Sprt {
-    /// The rate that is acceptable, above 0.
+    /// A failure rate that the test should accept. Must be above 0.
     pub acceptable: f64,
-    /// The rate that is not, above `acceptable` and below 1. Between the two, either decision may come.
+    /// A failure rate that the test should reject. Must be above `acceptable` and below 1. For true rates between the
+    /// two, either decision is possible.
     pub unacceptable: f64,
-    /// The risk of each wrong decision, such as 0.05. With Wald's limits, both together are at most twice that.
+    /// The target probability of each kind of wrong decision, such as 0.05. With Wald's thresholds, the two error
+    /// probabilities sum to at most twice this value.
     pub risk: f64,
 }
 
 impl Sprt {
-    /// The decision that these runs allow; `None`: go on. Ask after every run, in seed order, and stop at the first.
+    /// Returns the test's decision, or `None` if more runs are needed. Call it after every run, in seed order, and stop
+    /// at the first decision.
     pub fn decide(&self, count: Count) -> Option<Decision> {
         let limit = libm::log((1.0 - self.risk) / self.risk);
         let so_far = self.log_ratio(count);
@@ -68,7 +73,8 @@ impl Sprt {
         }
     }
 
-    /// The logarithm of how much likelier the runs are at the unacceptable rate than at the acceptable one.
+    /// Returns the log-likelihood ratio of the unacceptable failure rate to the acceptable one, given the observed
+    /// runs.
     pub fn log_ratio(&self, count: Count) -> f64 {
         let failing = libm::log(self.unacceptable / self.acceptable);
         let passing = libm::log1p(-self.unacceptable) - libm::log1p(-self.acceptable);
@@ -76,23 +82,25 @@ impl Sprt {
     }
 }
 
-/// A test by betting of whether a rate of failure lies below a bound, valid at every moment of looking.
+/// An anytime-valid test of whether a failure rate is below a bound, based on betting martingales.
 ///
-/// A gambler bets against "the rate is at least the bound": nine tenths of the stake on a rate of zero, what is hoped
-/// for; the rest on all smaller rates at once, weighted by Jeffreys' prior. Another bets against "at most" with all
-/// larger ones. Their wealth exceeds 1 / risk with probability at most `risk` if what they bet against is true
-/// (J. Ville, 1939; H. Robbins, Annals of Mathematical Statistics 41, 1970). When all runs pass, it takes some
-/// 3.1 / bound runs at 95 %, hardly more than when the number is set beforehand.
+/// One martingale bets against "the rate is at least the bound". It puts 90% of its weight on a rate of zero, the
+/// expected case, and spreads the rest over all rates below the bound using the Jeffreys prior. A second bets against
+/// "the rate is at most the bound" using all higher rates. If its null hypothesis is true, a martingale ever exceeds `1
+/// / risk` with probability at most `risk` (J. Ville, 1939; H. Robbins, Annals of Mathematical Statistics 41, 1970).
+/// When all runs pass, the test needs about `3.1 / bound` runs at 95% confidence, only slightly more than a fixed-size
+/// test.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RateTest {
-    /// The rate that is asked about, between 0 and 1.
+    /// The failure rate to test against, between 0 and 1.
     pub bound: f64,
-    /// The risk of each wrong decision, such as 0.05.
+    /// The maximum probability of each kind of wrong decision, such as 0.05.
     pub risk: f64,
 }
 
 impl RateTest {
-    /// The decision that these runs allow; `None`: go on, as long as one likes.
+    /// Returns the test's decision, or `None` if the evidence is insufficient. The test stays valid however often this
+    /// is called.
     pub fn decide(&self, count: Count) -> Option<Decision> {
         let enough = -libm::log(self.risk);
         if self.log_wealth(count, Decision::Below) >= enough {
@@ -104,7 +112,7 @@ impl RateTest {
         }
     }
 
-    /// The logarithm of the wealth of who bets on this decision, having begun with 1.
+    /// Returns the logarithm of the test martingale (the evidence) for the decision `on`. The martingale starts at 1.
     pub fn log_wealth(&self, count: Count, on: Decision) -> f64 {
         let (a, b) = (count.failed as f64 + PRIOR, count.passed() as f64 + PRIOR);
         let part = |a, b| match on {
@@ -114,7 +122,7 @@ impl RateTest {
         let spread = log_mixture(count, self.bound) + libm::log(part(a, b)) - libm::log(part(PRIOR, PRIOR));
         match on {
             Decision::Above => spread,
-            // A rate of zero has lost its stake with the first failure.
+            // After any failure, the mixture component for a rate of zero has likelihood zero.
             Decision::Below if count.failed > 0 => spread + libm::log(1.0 - ON_ZERO),
             Decision::Below => {
                 let zero = libm::log(ON_ZERO) - count.runs as f64 * libm::log1p(-self.bound);
@@ -124,13 +132,14 @@ impl RateTest {
     }
 }
 
-/// Where the rate lies, at every moment of looking at once: with this confidence, no interval ever misses it.
+/// Returns an anytime-valid confidence interval for the failure rate: with probability `confidence`, the intervals for
+/// all sample sizes contain the true rate.
 ///
-/// The rates that the mixture over all rates does not refute; wider than the Clopper-Pearson interval by what looking
-/// at any time costs.
+/// The interval consists of the rates that the mixture likelihood ratio does not reject. It is wider than the
+/// Clopper-Pearson interval, which is valid only for a fixed sample size.
 pub fn confidence_sequence(count: Count, confidence: f64) -> Interval {
     let enough = -libm::log(1.0 - confidence);
-    // The wealth is convex in the rate and least at the observed one.
+    // The mixture likelihood ratio is convex in the rate and has its minimum at the observed rate.
     let observed = if count.runs == 0 { 0.5 } else { count.failed as f64 / count.runs as f64 };
     let refuted = |rate: f64| log_mixture(count, rate) >= enough;
     let low = binomial::first(|rate| rate >= observed || !refuted(rate));
@@ -138,13 +147,13 @@ pub fn confidence_sequence(count: Count, confidence: f64) -> Interval {
     Interval { low: if count.failed == 0 { 0.0 } else { low }, high: if count.passed() == 0 { 1.0 } else { high } }
 }
 
-/// The logarithm of a sum, of the logarithms of its parts.
+/// Returns `ln(exp(one) + exp(other))` without overflow.
 fn log_sum(one: f64, other: f64) -> f64 {
     let (most, least) = (one.max(other), one.min(other));
     most + libm::log1p(libm::exp(least - most))
 }
 
-/// The logarithm of how much likelier the runs are under the prior than at this rate.
+/// Returns the log-likelihood ratio of the Jeffreys mixture over all failure rates to the single failure rate `rate`.
 fn log_mixture(count: Count, rate: f64) -> f64 {
     let (failed, passed) = (count.failed as f64, count.passed() as f64);
     let log_beta = |a: f64, b: f64| libm::lgamma(a) + libm::lgamma(b) - libm::lgamma(a + b);
@@ -159,7 +168,8 @@ mod tests {
     use crate::base::Name;
     use crate::engine::Draws;
 
-    /// After how many runs a test decides, and what; every `period`-th run fails, none for 0.
+    /// Returns the number of runs until `decide` reaches a decision, and that decision. Every `period`-th run fails;
+    /// with a `period` of 0, none does.
     fn decided(decide: impl Fn(Count) -> Option<Decision>, period: u64) -> (u64, Decision) {
         let mut count = Count::default();
         loop {
@@ -172,7 +182,8 @@ mod tests {
 
     #[test]
     fn the_probability_ratio_stops_where_walds_formulas_say() {
-        // ln(19) / ln(0.9999 / 0.999) and ln(99) / ...: green runs until "acceptable".
+        // The last column is the number of passing runs needed to accept, such as ln(19) / ln(0.9999 / 0.999) in the
+        // first case.
         for (acceptable, unacceptable, risk, green) in
             [(1e-4, 1e-3, 0.05, 3_270), (1e-4, 1e-3, 0.01, 5_103), (1e-3, 1e-2, 0.01, 508), (1e-4, 3e-4, 0.05, 14_719)]
         {
@@ -190,12 +201,12 @@ mod tests {
         let test = RateTest { bound: 1e-3, risk: 0.05 };
         let (runs, decision) = decided(|count| test.decide(count), 0);
         assert_eq!(decision, Decision::Below);
-        // ln(20) / -ln(0.999) = 2,994.2 where the number is set beforehand.
+        // A fixed-size test would need ln(20) / -ln(0.999) = 2,994.2 runs.
         assert!((2_995..3_150).contains(&runs), "{runs}");
         assert_eq!(decided(|count| test.decide(count), 50).1, Decision::Above);
     }
 
-    /// The mean wealth after 12 runs at this rate.
+    /// Returns the expected value of the test martingale after 12 runs with true failure rate `rate`.
     fn mean_wealth(test: RateTest, rate: f64, on: Decision) -> f64 {
         let runs = 12;
         let weighed = |failed: u64| {
@@ -225,7 +236,8 @@ mod tests {
 
     #[test]
     fn wrong_decisions_are_as_rare_as_promised_although_one_looks_after_every_run() {
-        // At the bound itself either decision is wrong: 2 x 5 % of 1,000 sequences of 1,000 runs, 99.9 % limit 130.
+        // When the true rate equals the bound, both decisions are wrong. At most 2 x 5% of the 1,000 sequences should
+        // reach one; the 99.9% upper limit of that count is 130.
         let test = RateTest { bound: 0.05, risk: 0.05 };
         let draws = Draws::new(8, 1);
         let wrong = (0..1_000_u64).filter(|sequence| {

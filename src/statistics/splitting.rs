@@ -1,64 +1,65 @@
-//! Importance splitting: the probability of something so rare that plain runs never show it.
+//! Importance splitting: estimates the probability of an event that is too rare to observe in ordinary runs.
 //!
-//! Between the start and the rare end lie levels that are passed one after another. Of so many runs at each level, those
-//! that reach the next are where the runs of the next begin, each from one of them, chosen by lot, and with luck of its
-//! own. The product of the shares that reached their level has the probability of the rare end as its mean, whatever
-//! the levels are (fixed effort; Garvels, "The splitting method in rare event simulation", 2000, 2.4). Shares of one
-//! replicate depend on each other, so that the error is taken from independent replicates, by Student's distribution:
-//! good for a mean of many, not exact.
+//! The path to the rare event is divided into successive levels, and a fixed number of runs attempts each level. Each
+//! run starts from a randomly chosen state that reached the previous level, and continues with a new seed. The product
+//! of the levels' success fractions is an unbiased estimate of the probability for any choice of levels (fixed-effort
+//! splitting; Garvels, "The splitting method in rare event simulation", 2000, 2.4). The fractions within one replicate
+//! are dependent, so the confidence interval comes from independent replicates and Student's t-distribution. It is
+//! approximate, and improves with more replicates.
 
 use super::Interval;
 use super::student::two_sided;
 use crate::base::Name;
 use crate::engine::Draws;
 
-/// A course that may come to something rare.
+/// A random process that may reach a rare event by passing a sequence of intermediate levels.
 pub trait Rare {
-    /// Where a run stands. What follows depends on it and on new luck alone.
+    /// The state of a run. The run's future must depend only on this state and on the next random seed.
     type State: Clone;
-    /// Why a run came to no end.
+    /// The error returned when a run cannot be started or completed.
     type Error;
-    /// How many levels there are; the last is the rare end.
+    /// Returns the number of levels. Reaching the last level is the rare event.
     fn levels(&self) -> usize;
-    /// A run at its start.
+    /// Creates the initial state of a run from the random seed `luck`.
     ///
     /// # Errors
-    /// When there is none.
+    /// Fails if the run cannot be started.
     fn begin(&self, luck: u64) -> Result<Self::State, Self::Error>;
-    /// Goes on, by this luck, until a level is reached, counted from 1: `true`; or to the end: `false`.
+    /// Continues a run with the random seed `luck`. Returns `true` as soon as it reaches `level` (counted from 1), or
+    /// `false` if it ends first.
     ///
     /// # Errors
-    /// When the run came to no end.
+    /// Fails if the run cannot be completed.
     fn reach(&self, state: &mut Self::State, level: usize, luck: u64) -> Result<bool, Self::Error>;
 }
 
-/// How many runs reached a level of those that went for it.
+/// How many runs attempted one splitting level, and how many reached it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Passed {
-    /// Runs.
+    /// Number of runs that attempted the level.
     pub runs: u64,
-    /// Of which so many reached it.
+    /// Number of runs that reached the level.
     pub reached: u64,
 }
 
-/// One replicate: its levels. Fewer than there are where nobody reached one.
+/// The result of one independent repetition of importance splitting. It ends early at a level that no run reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replicate {
-    /// Levels, the first first.
+    /// The run counts for each attempted level, in order.
     pub levels: Vec<Passed>,
 }
 
 impl Replicate {
-    /// The product of the shares.
+    /// Returns this replicate's estimate of the rare event's probability: the product of the levels' success fractions.
     pub fn estimate(&self) -> f64 {
         self.levels.iter().map(|level| level.reached as f64 / level.runs.max(1) as f64).product()
     }
 }
 
-/// One replicate, with so many runs at each level.
+/// Runs one independent repetition of importance splitting, with `effort` runs at each level.
 ///
 /// # Errors
-/// With the first error of a run.
+/// Returns the first error from any run.
 pub fn replicate<R: Rare>(course: &R, effort: u64, seed: u64) -> Result<Replicate, R::Error> {
     let draws = Draws::new(seed, 2);
     let mut found = Replicate::default();
@@ -84,18 +85,19 @@ pub fn replicate<R: Rare>(course: &R, effort: u64, seed: u64) -> Result<Replicat
     Ok(found)
 }
 
-/// A probability, estimated.
+/// An estimate of a rare event's probability.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Estimate {
-    /// The mean of the replicates.
+    /// The mean of the replicates' probability estimates.
     pub mean: f64,
-    /// Its interval at the confidence that was asked for; approximate.
+    /// An approximate confidence interval for the probability, at the requested confidence level.
     pub interval: Interval,
-    /// Levels, added up over the replicates.
+    /// The run counts for each level, summed over all replicates.
     pub levels: Vec<Passed>,
 }
 
-/// The estimate that replicates make together; at least two.
+/// Combines independent replicates into a probability estimate with a confidence interval. Needs at least two
+/// replicates.
 pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Estimate {
     let count = replicates.len().max(1) as f64;
     let mean = replicates.iter().map(Replicate::estimate).sum::<f64>() / count;
@@ -116,7 +118,8 @@ pub fn estimate(replicates: &[Replicate], levels: usize, confidence: f64) -> Est
 mod tests {
     use super::*;
 
-    /// A walk that goes up with probability `up`, from 1 until it is at `top` or at 0; a level every `step`.
+    /// A random walk that starts at 1, steps up with probability `up` and otherwise down, and ends at 0 or `top`.
+    /// Splitting levels are `step` apart.
     struct Walk {
         up: f64,
         top: u64,
@@ -124,7 +127,8 @@ mod tests {
     }
 
     impl Walk {
-        /// The gambler's ruin: ((q/p) - 1) / ((q/p)^top - 1).
+        /// Returns the exact probability of reaching `top`, by the gambler's ruin formula `((q/p) - 1) / ((q/p)^top -
+        /// 1)`.
         fn probability(&self) -> f64 {
             let odds = (1.0 - self.up) / self.up;
             (odds - 1.0) / (libm::pow(odds, self.top as f64) - 1.0)
@@ -179,7 +183,7 @@ mod tests {
             estimate(&all, walk.levels(), 0.95).interval.contains(walk.probability())
         };
         let covered = (1..=300).filter(|seed| covers(*seed)).count();
-        // 285 expected; fewer than 271 with probability 1e-4 at 95 %.
+        // With 95% coverage, 285 of 300 intervals should contain the true value; fewer than 271 has probability 1e-4.
         assert!(covered >= 271, "{covered} of 300");
     }
 }

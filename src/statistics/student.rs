@@ -1,8 +1,9 @@
-//! Student's distribution.
+//! Critical values of Student's t-distribution.
 
 use super::beta::regularised;
 
-/// The value that a variate of Student's distribution exceeds in size with probability `risk`; `freedom` above 0.
+/// Returns the two-sided critical value `t` of Student's t-distribution, such that `P(|T| > t) = risk`. The degrees of
+/// freedom, `freedom`, must be positive.
 pub fn two_sided(risk: f64, freedom: f64) -> f64 {
     let beyond = |t: f64| regularised(freedom / (freedom + t * t), freedom / 2.0, 0.5);
     let (mut low, mut high) = (0.0, 1.0);
@@ -22,7 +23,7 @@ mod tests {
 
     #[test]
     fn values_of_the_tables_come_out() {
-        // Abramowitz and Stegun, table 26.10.
+        // Expected values are from Abramowitz and Stegun, table 26.10.
         for (freedom, expected) in [(1.0, 12.706), (5.0, 2.571), (15.0, 2.131), (30.0, 2.042), (1e6, 1.960)] {
             assert!((two_sided(0.05, freedom) - expected).abs() < 6e-4, "{freedom}: {}", two_sided(0.05, freedom));
         }

@@ -1,26 +1,27 @@
-//! What a test answers with.
+//! The result type of the hypothesis tests.
 
-/// How likely a result at least this extreme is when there is nothing to find, on either side.
+/// The two one-sided p-values of a hypothesis test.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Tails {
-    /// Probability of the observed statistic or a lower one, 0 to 1.
+    /// Probability, under the null hypothesis, of the observed statistic or a lower one.
     pub low: f64,
-    /// Probability of the observed statistic or a higher one, 0 to 1.
+    /// Probability, under the null hypothesis, of the observed statistic or a higher one.
     pub high: f64,
 }
 
 impl Tails {
-    /// The two-sided p-value: twice the smaller tail, at most 1.
+    /// Returns the two-sided p-value: twice the smaller tail, capped at 1.
     ///
-    /// Under the null hypothesis it is at most `a` with probability at most `a`, whatever the ties.
+    /// Under the null hypothesis, `P(p <= a) <= a` for any level `a`, even with ties.
     pub fn two_sided(&self) -> f64 {
         (2.0 * self.low.min(self.high)).min(1.0)
     }
 
-    /// The tails of a test that could not tell anything.
+    /// The result of a test that has no usable data: both p-values are 1.
     pub const CERTAIN: Tails = Tails { low: 1.0, high: 1.0 };
 
-    /// The tails at `observed` of a distribution whose weights are `weights`; they need not sum to 1.
+    /// Returns the tail probabilities at index `observed` of the discrete distribution given by `weights`, which need
+    /// not sum to 1.
     pub(super) fn at(observed: usize, weights: &[f64]) -> Tails {
         let sum = |weights: &[f64]| weights.iter().sum::<f64>();
         let total = sum(weights);
