@@ -1,4 +1,4 @@
-//! Requests of clients: where each stands, and how it ends. Source: etcd `server/etcdserver/v3_server.go`,
+//! Tracks client writes from submission until they commit or fail. Source: etcd `server/etcdserver/v3_server.go`,
 //! `processInternalRaftRequestOnce`; `raft/node.go`, where proposals wait while no leader is known.
 
 use super::log::{Index, Term};
@@ -9,34 +9,35 @@ use crate::world::ids::RequestId;
 use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::store::ApiError;
 
-/// A write that has not ended, or whose entry may still be committed.
+/// A client write that is still in flight, or that failed but whose log entry may still be committed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Waiting {
     request: RequestId,
-    /// The member that accepted it.
+    /// The member that received the write from the client.
     origin: u8,
-    /// When it fails.
+    /// When the write times out.
     deadline: Time,
-    /// The alarm of its end is set.
+    /// Whether the write's timeout event has been scheduled.
     timed: bool,
-    /// It has failed for its client.
+    /// Whether the write has been reported to the client as failed.
     failed: bool,
     place: Place,
 }
 
-/// Where a write is.
+/// How far a client write has progressed toward the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Place {
-    /// In its member, which knows no leader.
+    /// The write is waiting at the member that received it, because that member knows of no leader.
     Blocked,
-    /// Sent to a leader that did not take it. Nobody tells its member.
+    /// The leader dropped the write, or its entry was overwritten. The member that received it is not notified.
     Lost,
-    /// In a leader's log.
+    /// The write was appended to a leader's log at this index and term.
     Entry(Index, Term),
 }
 
 impl Etcd {
-    /// A write reaches a member.
+    /// Receives a client write at `member` and forwards it to the leader. Refuses the write if the member is stopped or
+    /// terminating.
     pub(super) fn accept(&mut self, member: usize, request: RequestId, ctx: &mut Ctx<'_>) {
         if self.members.get(member).is_none_or(|me| me.process != Process::Up) {
             return ctx.notify(Notice::Etcd(EtcdNotice::Stored(request, Err(ApiError::Refused))));
@@ -48,7 +49,7 @@ impl Etcd {
         self.send_on(self.waiting.len() - 1, ctx);
     }
 
-    /// Writes that waited in a member go on, now that it knows a leader.
+    /// Forwards the writes that were waiting at `member`, now that it knows of a leader.
     pub(super) fn place_blocked(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         for which in 0..self.waiting.len() {
             let waiting = &self.waiting[which];
@@ -58,7 +59,8 @@ impl Etcd {
         }
     }
 
-    /// Sends a write from its member to the leader that the member knows.
+    /// Forwards the write `waiting[which]` to its member's known leader, and schedules its timeout unless it will
+    /// commit in time.
     fn send_on(&mut self, which: usize, ctx: &mut Ctx<'_>) {
         let origin = usize::from(self.waiting[which].origin);
         let place = match self.members[origin].lead.map(usize::from) {
@@ -80,7 +82,7 @@ impl Etcd {
         }
     }
 
-    /// Whether a member works on a request for a client.
+    /// Returns whether the member has any in-flight client writes.
     pub(super) fn has_requests(&self, member: usize) -> bool {
         self.waiting.iter().any(|waiting| usize::from(waiting.origin) == member && !waiting.failed)
     }
@@ -99,14 +101,15 @@ impl Etcd {
         }
     }
 
-    /// A disturbance: from now on every waiting write has an alarm, since none is sure to be committed.
+    /// Schedules the timeout of every pending write. Called after a disruption, when no write is certain to commit in
+    /// time.
     pub(super) fn time_waiting(&mut self, ctx: &mut Ctx<'_>) {
         for which in 0..self.waiting.len() {
             self.time(which, ctx);
         }
     }
 
-    /// A write has waited as long as it may. Its entry may be committed all the same.
+    /// Reports a timed-out write as failed. Its log entry may still be committed later.
     pub(super) fn expired(&mut self, request: RequestId, ctx: &mut Ctx<'_>) {
         let due = |w: &Waiting| w.request == request && !w.failed && w.timed && w.deadline == ctx.now;
         let Some(which) = self.waiting.iter().position(due) else { return };
@@ -120,7 +123,7 @@ impl Etcd {
         self.given_up(self.waiting[which].request);
     }
 
-    /// The connections of a member's clients break.
+    /// Fails all of a member's in-flight writes with a connection reset.
     pub(super) fn reset_clients(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         for which in 0..self.waiting.len() {
             let Waiting { request, origin, failed, .. } = self.waiting[which];
@@ -132,8 +135,8 @@ impl Etcd {
         self.waiting.retain(|w| !w.failed || matches!(w.place, Place::Entry(..)));
     }
 
-    /// Everything up to `upto` is committed as in this leader's log: writes there are stored, in order, and writes
-    /// whose place another entry has taken are lost.
+    /// Completes the pending writes up to the commit index `upto`. Writes found in the leader's log are reported as
+    /// stored, in log order; writes whose entries were overwritten are marked as lost.
     pub(super) fn store(&mut self, leader: usize, upto: Index, ctx: &mut Ctx<'_>) {
         let mut stored = std::mem::take(&mut self.stored);
         let log = &self.members[leader].log;

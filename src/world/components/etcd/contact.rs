@@ -1,7 +1,9 @@
-//! Who hears whom: connections made and lost, and what heartbeats would have done in between.
+//! Connections between the etcd leader and its followers, and the effect of heartbeats, which are not scheduled as
+//! events.
 //!
-//! While a follower hears its leader neither has a timer here. When that ends, the last heartbeat and the last answer
-//! are found from the leader's ticks and the keyed delays, and the timers start from there.
+//! While a follower receives heartbeats, neither side has a timer scheduled. When the connection ends, the times of the
+//! last heartbeat and the last response are computed from the leader's ticks and the keyed random delays, and the
+//! timers start from those times.
 
 use super::delays::Leg;
 use super::leading::Flow;
@@ -10,26 +12,28 @@ use super::{Etcd, EtcdEvent};
 use crate::base::Time;
 use crate::world::messages::effects::Ctx;
 
-/// Why a stream ends; it decides what on the wire still arrives.
+/// Why a replication stream from the leader to a follower ends. Determines which in-flight messages are still
+/// delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// The leader died or stepped down: what it has sent arrives.
+    /// The leader stopped or stepped down. Messages that it already sent are still delivered.
     LeaderGone,
-    /// The follower died: answers that it has sent arrive.
+    /// The follower stopped. Responses that it already sent are still delivered.
     FollowerDied,
-    /// The link is cut: nothing arrives.
+    /// The network link failed. All in-flight messages are lost.
     Cut,
-    /// The follower has gone to a newer term: it takes nothing more.
+    /// The follower moved to a newer term and accepts no more messages from this leader.
     Outgrown,
 }
 
 impl Etcd {
-    /// Whether heartbeats of a leader hold this member's timer.
+    /// Returns whether this member is a follower whose election timer is being reset by a leader's heartbeats.
     pub(super) fn hears(&self, member: usize) -> bool {
         !self.members[member].leads() && self.leader_of(member).is_some()
     }
 
-    /// Brings members that stand alone up to now: their campaigns reach nobody, so they are not events.
+    /// Replays the election timeouts of isolated members up to the current time. Their campaigns reach no peer, so they
+    /// are not scheduled as events.
     #[inline]
     pub(super) fn settle(&mut self, ctx: &mut Ctx<'_>) {
         self.now = ctx.now;
@@ -65,7 +69,8 @@ impl Etcd {
         }
     }
 
-    /// A candidate that is alone no more may have its own vote still on the way to its disk: it will ask then.
+    /// If a reconnected candidate is still persisting its own vote, schedules its vote requests for when that write
+    /// completes.
     fn resume_ballot(&self, member: usize, ctx: &mut Ctx<'_>) {
         let me = &self.members[member];
         let saved = me.disk.last().map_or(ctx.now, |(_, durable)| *durable);
@@ -74,7 +79,8 @@ impl Etcd {
         }
     }
 
-    /// Sets the election alarm of a member, if it needs one.
+    /// Cancels a member's election timer, and schedules a new one if the member is a running, non-isolated voter that
+    /// has no leader.
     pub(super) fn arm(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         if self.eager {
             return;
@@ -89,7 +95,8 @@ impl Etcd {
         self.push_at(me.deadline(&self.settings), event, ctx);
     }
 
-    /// After processes or links have changed: who stands alone, whose timers run, what a leader can still commit.
+    /// Recomputes which members are isolated and reschedules all election and commit timers. Call it after a process,
+    /// link or membership change.
     pub(super) fn look_around(&mut self, ctx: &mut Ctx<'_>) {
         let lonely = |member: &usize| {
             let votes = self.members[*member].runs() && self.config(*member).votes(*member);
@@ -110,8 +117,8 @@ impl Etcd {
         }
     }
 
-    /// Opens a leader's stream to a member, if they are connected. Its first message leaves at once (a new leader), or
-    /// with the next heartbeat.
+    /// Opens a replication stream from the leader to member `to`, if they are connected. The first message is sent
+    /// immediately if `at_once` is set (for a new leader), and otherwise with the next heartbeat.
     pub(super) fn open(&mut self, leader: usize, to: usize, at_once: bool, ctx: &mut Ctx<'_>) {
         if leader == to || !self.members[leader].leads() || !self.connected(leader, to) {
             return;
@@ -133,7 +140,7 @@ impl Etcd {
         self.push_at(sent + delay, EtcdEvent::Probed { from: leader as u8, to: to as u8, term }, ctx);
     }
 
-    /// Opens all streams that a new connection of this member allows.
+    /// Opens every replication stream to or from a member that has just started or reconnected.
     pub(super) fn open_all(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         for other in 0..self.members.len() {
             self.open(other, member, false, ctx);
@@ -141,7 +148,8 @@ impl Etcd {
         }
     }
 
-    /// Ends a stream, and works out what its heartbeats did.
+    /// Closes a replication stream. Computes the times of the last heartbeat and response, and drops in-flight messages
+    /// according to `end`.
     pub(super) fn close(&mut self, leader: usize, to: usize, end: End, ctx: &mut Ctx<'_>) {
         let now = ctx.now;
         let Some(leading) = &self.members[leader].leading else { return };
@@ -173,7 +181,7 @@ impl Etcd {
         }
     }
 
-    /// The follower's last sign of its leader: a heartbeat or an entry.
+    /// Returns when follower `to` last receives a heartbeat or log entry on a stream that is closing.
     fn last_heard(&self, leader: usize, to: usize, end: End, ctx: &Ctx<'_>) -> Time {
         let on_wire_counts = end == End::LeaderGone;
         let limit = if on_wire_counts { Time::NEVER } else { ctx.now };
@@ -181,7 +189,7 @@ impl Etcd {
             let arrives = sent + self.settings.wire(ctx, leader, to, Leg::Beat, tick);
             (arrives <= limit).then_some(arrives)
         });
-        // An entry counts when it was sent by now, which a leader's own log tells.
+        // Count only the entries sent by now, which are those that have arrived in the leader's own log.
         let sent = self.members[leader].log.arrived(ctx.now);
         let mut log = self.members[to].log.clone();
         if on_wire_counts {
@@ -190,7 +198,8 @@ impl Etcd {
         beat.max(log.last_arrival(limit))
     }
 
-    /// The leader's last sign of its follower: an answer to a heartbeat, or an acknowledgement.
+    /// Returns when the leader last receives a heartbeat response or acknowledgement from follower `to` on a stream
+    /// that is closing.
     fn last_active(&self, leader: usize, to: usize, end: End, ctx: &Ctx<'_>) -> Time {
         let answer = self.beats_back(leader, to, ctx, |sent, tick| {
             let arrives = sent + self.settings.wire(ctx, leader, to, Leg::Beat, tick);
@@ -212,7 +221,8 @@ impl Etcd {
         stream.active.max(answer).max(acked)
     }
 
-    /// The newest heartbeat of an open stream that `counts`, with what it gives; zero if there is none.
+    /// Searches an open stream's heartbeats from newest to oldest, calling `counts(send time, tick number)`. Returns
+    /// the first `Some` result, or `Time::ZERO` if there is none.
     fn beats_back(&self, leader: usize, to: usize, ctx: &Ctx<'_>, counts: impl Fn(Time, u64) -> Option<Time>) -> Time {
         let (phase, tick) = (self.members[leader].phase, self.settings.tick);
         let Some(leading) = &self.members[leader].leading else { return Time::ZERO };
@@ -227,7 +237,8 @@ impl Etcd {
         Time::ZERO
     }
 
-    /// Streams of older leaders to a member that goes to a newer term end. Their next heartbeat tells them.
+    /// Closes the streams from leaders of older terms to a member that is moving to `term`. Each such leader learns of
+    /// the new term through its next heartbeat.
     pub(super) fn leave_leaders(&mut self, member: usize, term: u32, ctx: &mut Ctx<'_>) {
         for leader in 0..self.members.len() {
             let older = self.members[leader].leads() && self.members[leader].hard.term < term;
@@ -239,7 +250,7 @@ impl Etcd {
         }
     }
 
-    /// A leader leads no more; its followers' timers start.
+    /// Makes a leader step down, closes its replication streams and starts its followers' election timers.
     pub(super) fn stop_leading(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         if !self.members[member].leads() {
             return;
@@ -260,7 +271,8 @@ impl Etcd {
         self.time_waiting(ctx);
     }
 
-    /// The member's host loses or regains its link.
+    /// Connects (`linked`) or disconnects the member's node from the network, opening or closing its replication
+    /// streams.
     pub(super) fn link(&mut self, member: usize, linked: bool, ctx: &mut Ctx<'_>) {
         if self.members.get(member).is_none_or(|me| me.linked == linked) {
             return;
@@ -280,7 +292,7 @@ impl Etcd {
         self.look_around(ctx);
     }
 
-    /// The moment of a leader's next look at its majority.
+    /// Returns the time of the leader's next quorum check (Raft's CheckQuorum).
     fn next_check(&self, leader: usize, ctx: &Ctx<'_>) -> Option<Time> {
         let me = &self.members[leader];
         let leading = me.leading.as_ref()?;
@@ -291,7 +303,7 @@ impl Etcd {
         Some(at)
     }
 
-    /// Sets the alarms of a leader: its next commit, and its look at its majority while that is in doubt.
+    /// Reschedules the leader's timers: its next commit and, if it may have lost quorum, its next quorum check.
     pub(super) fn arm_leader(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
         if self.eager {
             return;
@@ -312,7 +324,8 @@ impl Etcd {
         self.arm_commit(leader, ctx);
     }
 
-    /// A leader looks whether a majority has answered since its last look. Source: etcd `raft.go`, `MsgCheckQuorum`.
+    /// Handles the leader's timer for checking that a quorum has responded since the last check. Source: etcd
+    /// `raft.go`, `MsgCheckQuorum`.
     pub(super) fn check_due(&mut self, leader: usize, alarm: u32, ctx: &mut Ctx<'_>) {
         let Some(leading) = &mut self.members[leader].leading else { return };
         if leading.alarm != alarm || self.eager {
@@ -323,7 +336,7 @@ impl Etcd {
         self.arm_leader(leader, ctx);
     }
 
-    /// Steps down unless a majority, itself included, was active in the last round.
+    /// Makes the leader step down unless a quorum, including itself, was active during the last election timeout.
     pub(super) fn check_majority(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
         let Some(leading) = &self.members[leader].leading else { return };
         let round = self.settings.ticks(self.settings.election);
@@ -342,7 +355,7 @@ impl Etcd {
         }
     }
 
-    /// The order to campaign at once arrives.
+    /// Handles a leadership transfer message: follower `to` starts an election immediately.
     pub(super) fn hand_over(&mut self, to: usize, term: u32, ctx: &mut Ctx<'_>) {
         let me = &self.members[to];
         let votes = self.config(to).votes(to) && !me.removed;

@@ -1,4 +1,4 @@
-//! Settings of the group, and how long messages and disks take.
+//! etcd timing settings, and sampling of network and disk delays.
 
 use crate::base::{Name, Span};
 use crate::engine::dist::Prepared;
@@ -6,87 +6,92 @@ use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
 use crate::world::spec::EtcdSpec;
 
-/// Longest wait of a request inside a member: 5 s and two election time-outs. Source: etcd
+/// The fixed part of etcd's request timeout, which is 5 s plus two election timeouts. Source: etcd
 /// `server/config/config.go`, `ReqTimeout`.
 pub(super) const REQUEST_BASE: Span = Span::secs(5);
-/// How long a stopping member waits for its clients' streams; an API server's watches never end by themselves.
-/// Source: etcd `server/embed/etcd.go`, `Close` and `stopServers`, which use the request time-out.
+/// The fixed part of the time that a terminating member waits for client streams, such as API server watches, to close.
+/// Source: etcd `server/embed/etcd.go`, `Close` and `stopServers`, which use the request timeout.
 pub(super) const DRAIN_BASE: Span = REQUEST_BASE;
-/// A leader that hands over looks this often whether it is done. Source: etcd `server.go`, `MoveLeader`.
+/// Interval at which a leader polls whether its leadership transfer has completed. Source: etcd `server.go`,
+/// `MoveLeader`.
 pub(super) const HANDOVER_POLL: Span = Span::millis(100);
-/// From the end of the hand-over to the end of the process: closing peers and the backend takes up to 1 s; this is our
-/// estimate of the usual case. Source: etcd `server/embed/etcd.go`, `Close`.
+/// Time from the end of the leadership transfer until the process exits. Closing peer connections and the backend takes
+/// up to 1 s; this is our estimate of the typical case. Source: etcd `server/embed/etcd.go`, `Close`.
 pub(super) const PEER_CLOSE: Span = Span::millis(500);
-/// A started member looks this often for two active peers, to shorten its first election time-out. Source: etcd
-/// `server.go`, `adjustTicks`.
+/// Interval at which a newly started member polls for two active peers, after which it shortens its first election
+/// timeout. Source: etcd `server.go`, `adjustTicks`.
 pub(super) const ADVANCE_POLL: Span = Span::millis(50);
-/// It gives up looking after this. Source: etcd `rafthttp/peer.go`, `ConnReadTimeout`.
+/// How long a newly started member polls for active peers before it gives up shortening its first election timeout.
+/// Source: etcd `rafthttp/peer.go`, `ConnReadTimeout`.
 pub(super) const ADVANCE_LIMIT: Span = Span::secs(5);
-/// A follower further behind than this gets a snapshot. Unit: entries. Source: etcd `embed/config.go`,
+/// A follower that is more than this many entries behind receives a snapshot. Source: etcd `embed/config.go`,
 /// `DefaultSnapshotCatchUpEntries`.
 pub(super) const CATCH_UP_ENTRIES: u64 = 5_000;
-/// Transfer and loading of a snapshot: 100 MiB at 100 MiB/s, twice (wire, disk). Our estimate for a small cluster.
+/// Time to transfer and load a snapshot: 100 MiB at 100 MiB/s, once over the network and once to disk. Our estimate for
+/// a small cluster.
 pub(super) const SNAPSHOT: Span = Span::secs(2);
-/// Transfer and writing of one entry of the log at catch-up: about 2 KiB at 100 MiB/s. Our estimate.
+/// Time to transfer and write one log entry during catch-up: about 2 KiB at 100 MiB/s. Our estimate.
 pub(super) const CATCH_UP_PER_ENTRY: Span = Span::micros(20);
 
-/// What a delay belongs to; part of its key, so that two kinds never share a draw.
+/// The kind of message whose network delay is sampled. It is part of the random key, so different kinds get independent
+/// delays.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Leg {
-    /// A proposal on its way to the leader, by index.
+    /// A proposal forwarded to the leader. Its delay is keyed by log index.
     Forward,
-    /// An entry on its way to a follower, by index.
+    /// A log entry sent to a follower. Its delay is keyed by log index.
     Append,
-    /// Its acknowledgement, by index.
+    /// A follower's acknowledgement of a log entry. Its delay is keyed by log index.
     Ack,
-    /// A heartbeat, by the leader's tick.
+    /// A heartbeat. Its delay is keyed by the leader's tick number.
     Beat,
-    /// Its answer, by the leader's tick.
+    /// A heartbeat response. Its delay is keyed by the leader's tick number.
     BeatAck,
-    /// A request for a vote, by term and kind.
+    /// A vote request. Its delay is keyed by term and kind of vote.
     Ask,
-    /// The vote, by term and kind.
+    /// A vote response. Its delay is keyed by term and kind of vote.
     Answer,
-    /// The first message of a leader to a follower it does not hear from, by term and tick.
+    /// The leader's first message on a new replication stream. Its delay is keyed by term and tick number.
     Probe,
-    /// "Your term is old", by term.
+    /// A response that tells a stale leader about a newer term. Its delay is keyed by that term.
     Higher,
-    /// The order to campaign at once, by term.
+    /// A leadership transfer message. Its delay is keyed by term.
     HandOver,
 }
 
-/// What a disk write belongs to.
+/// The kind of disk write whose fsync latency is sampled. It is part of the random key.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Disk {
-    /// An entry, by index.
+    /// A write of one log entry. Its latency is keyed by log index.
     Entry,
-    /// Term and vote, by term.
+    /// A write of the term and vote. Its latency is keyed by term.
     Ballot,
-    /// Entries at catch-up, by index.
+    /// A write of the entries received during catch-up. Its latency is keyed by the last index.
     CatchUp,
 }
 
-/// Entries whose delays are drawn together.
+/// Number of consecutive log entries whose delays are sampled in one batch.
 const AHEAD: usize = 8;
 
-/// What some entries in a row take with one member. A draw depends on nothing but its key, so it may be made early.
+/// Cached replication delays to one member for a batch of consecutive log entries. Each sample depends only on its key,
+/// so sampling early does not change results.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Ahead {
-    /// The leader that they come from, and the first one's index.
+    /// The leader and first log index of the cached batch, or `None` if the cache is empty.
     of: Option<(usize, u64)>,
     there: [Span; AHEAD],
     fsync: [Span; AHEAD],
     back: [Span; AHEAD],
 }
 
-/// Settings that all members share.
+/// Timing and election settings shared by all etcd members.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Settings {
-    /// `--heartbeat-interval`.
+    /// The duration of one Raft tick (`--heartbeat-interval`).
     pub(super) tick: Span,
-    /// Ticks of an election time-out; a member waits this many and up to as many again less one.
+    /// The election timeout in ticks. Each member's randomized timeout is in `election..2 * election`.
     pub(super) election: u32,
-    /// `--pre-vote`, where it is set.
+    /// The value of `--pre-vote`, or `None` to use the etcd version's default.
     pub(super) pre_vote: Option<bool>,
     fsync: Prepared,
     fsync_busy: Option<Prepared>,
@@ -107,12 +112,12 @@ impl Settings {
         }
     }
 
-    /// Time until a request that does not get through fails at its member. Source: etcd `ReqTimeout`.
+    /// Returns how long a member waits for a write to commit before failing it. Source: etcd `ReqTimeout`.
     pub(super) fn request_timeout(&self) -> Span {
         REQUEST_BASE + self.ticks(2 * self.election)
     }
 
-    /// How long a stopping member's clients may go on.
+    /// Returns the longest time that a terminating member waits for its clients to disconnect.
     pub(super) fn drain(&self) -> Span {
         DRAIN_BASE + self.ticks(2 * self.election)
     }
@@ -121,7 +126,7 @@ impl Settings {
         self.tick * u64::from(n)
     }
 
-    /// One-way delay of a message.
+    /// Samples the one-way network delay of a message between two members. Zero if `from == to`.
     pub(super) fn wire(&self, ctx: &Ctx<'_>, from: usize, to: usize, leg: Leg, ordinal: u64) -> Span {
         if from == to {
             return Span::ZERO;
@@ -129,7 +134,8 @@ impl Settings {
         self.network.sample(&mut ctx.draw(Purpose::Network, leg_name(from, to, leg), ordinal))
     }
 
-    /// Time of a write to a member's disk; what else goes on there now decides of which kind it is.
+    /// Samples the fsync latency of a write. Uses the `fsync_busy` distribution, if set, while a container runtime is
+    /// using the same disk.
     pub(super) fn fsync(&self, ctx: &Ctx<'_>, member: usize, disk: Disk, ordinal: u64) -> Span {
         let busy = self.fsync_busy.as_ref().filter(|_| ctx.runtimes.work(ctx.now));
         busy.unwrap_or(&self.fsync).sample(&mut ctx.draw(
@@ -139,7 +145,8 @@ impl Settings {
         ))
     }
 
-    /// What an entry takes from its leader to a member, onto that one's disk, and as an acknowledgement back.
+    /// Returns the three delays of replicating entry `index` to member `to`: delivery, fsync and acknowledgement.
+    /// Refills the cache `ahead` when needed.
     #[inline]
     pub(super) fn entry(
         &self,
@@ -173,8 +180,8 @@ impl Settings {
         }
     }
 
-    /// A randomised election time-out, in ticks: `election` to twice that less one, each equally likely. Source: etcd
-    /// `raft.go`, `resetRandomizedElectionTimeout`.
+    /// Samples a randomized election timeout in ticks, uniformly from `election..2 * election`. Source: etcd `raft.go`,
+    /// `resetRandomizedElectionTimeout`.
     pub(super) fn patience(&self, ctx: &Ctx<'_>, member: usize, ordinal: u64) -> u32 {
         let mut draw = ctx.draw(Purpose::ElectionTimeout, member_name(member), ordinal);
         self.election + draw.below(u64::from(self.election)) as u32
@@ -185,7 +192,7 @@ fn leg_name(from: usize, to: usize, leg: Leg) -> Name {
     member_name(from).part(to as u64).part(leg as u64)
 }
 
-/// The stable name of a member.
+/// Returns the stable name that keys a member's random samples.
 pub(super) fn member_name(member: usize) -> Name {
     const GROUP: Name = Name::new("etcd");
     GROUP.part(member as u64)

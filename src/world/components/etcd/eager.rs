@@ -1,5 +1,5 @@
-//! Eager mode: ticks, heartbeats, appends and acknowledgements as events. Only tests run it; it uses the same delays
-//! and counts, where the usual mode computes.
+//! Eager mode, a reference implementation for tests that schedules every tick, heartbeat, append and acknowledgement as
+//! an event. It uses the same delays as the normal mode, which computes their effects instead.
 
 use super::delays::Leg;
 use super::log::{Index, Term};
@@ -8,7 +8,7 @@ use super::{Etcd, EtcdEvent};
 use crate::world::messages::effects::Ctx;
 
 impl Etcd {
-    /// Starts a process's clock.
+    /// Schedules the member's next Raft tick. Does nothing outside the eager test mode.
     pub(super) fn tick_on(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         if self.eager {
             let me = &self.members[member];
@@ -17,7 +17,8 @@ impl Etcd {
         }
     }
 
-    /// A clock ticks. Source: etcd `raft/raft.go`, `tickElection` and `tickHeartbeat`.
+    /// Handles a Raft tick: a leader sends heartbeats and checks its quorum, and other members advance their election
+    /// timers. Source: etcd `raft/raft.go`, `tickElection` and `tickHeartbeat`.
     pub(super) fn tick(&mut self, member: usize, start: u32, ctx: &mut Ctx<'_>) {
         let me = &mut self.members[member];
         if me.starts != start || !me.runs() {
@@ -50,8 +51,8 @@ impl Etcd {
         }
     }
 
-    /// A heartbeat arrives. One that reaches a member which has not taken the leader's first message counts as part of
-    /// that message.
+    /// Handles a heartbeat at follower `to`. It is ignored if the member has not yet accepted the leader's first
+    /// message, which stands in for it.
     pub(super) fn beat(&mut self, from: usize, to: usize, term: Term, tick: u64, ctx: &mut Ctx<'_>) {
         let me = &self.members[to];
         let follows = me.role == Role::Follower && me.lead == Some(from as u8) && me.hard.term == term;
@@ -65,7 +66,7 @@ impl Etcd {
         self.push(delay, EtcdEvent::BeatAnswered { from: to as u8, to: from as u8, term }, ctx);
     }
 
-    /// The answer to a heartbeat arrives.
+    /// Handles a heartbeat response at leader `to` by marking follower `from` as active.
     pub(super) fn beat_answered(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let wired = self.linked_to(from, to);
         let leader = &mut self.members[to];
@@ -74,7 +75,7 @@ impl Etcd {
         }
     }
 
-    /// An entry arrives at a follower: a sign of its leader.
+    /// Handles the arrival of a log entry at follower `to` by resetting its election timer.
     pub(super) fn appended(&mut self, from: usize, to: usize, term: Term, index: Index, ctx: &mut Ctx<'_>) {
         let me = &mut self.members[to];
         let follows = me.runs() && me.lead == Some(from as u8) && me.hard.term == term;
@@ -83,7 +84,8 @@ impl Etcd {
         }
     }
 
-    /// An acknowledgement arrives, or the leader's own entry is on its disk.
+    /// Handles a follower's acknowledgement, or the leader's own completed disk write, and commits the entries that a
+    /// quorum now has.
     pub(super) fn acked(&mut self, from: usize, to: usize, term: Term, index: Index, ctx: &mut Ctx<'_>) {
         let leader = &mut self.members[to];
         if leader.hard.term != term {
@@ -93,7 +95,7 @@ impl Etcd {
         let Some(leading) = &mut leader.leading else { return };
         if from != to {
             let stream = &mut leading.streams[from];
-            // One that was lost with its link is not among those on the way.
+            // Ignore an acknowledgement that was dropped from the stream when the link failed.
             if stream.matched_at(ctx.now) < index {
                 return;
             }

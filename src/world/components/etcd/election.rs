@@ -1,4 +1,5 @@
-//! Campaigns and votes. Source: etcd `raft/raft.go`: `campaign`, `Step`, `becomeFollower`, `becomeLeader`.
+//! Raft leader election: campaigns and votes. Source: etcd `raft/raft.go`: `campaign`, `Step`, `becomeFollower`,
+//! `becomeLeader`.
 
 use super::delays::{Disk, Leg};
 use super::leading::LeaderState;
@@ -8,21 +9,22 @@ use super::{Etcd, EtcdEvent};
 use crate::world::messages::effects::Ctx;
 
 impl Etcd {
-    /// The election timer of a member fires.
+    /// Handles an expired election timer by starting a campaign, unless the timer was cancelled.
     pub(super) fn election_timeout(&mut self, member: usize, alarm: u32, ctx: &mut Ctx<'_>) {
         if self.members[member].alarm == alarm && self.members[member].runs() && !self.members[member].leads() {
             self.stand(member, ctx);
         }
     }
 
-    /// Starts the campaign that a member's settings ask for.
+    /// Starts an election campaign, beginning with a pre-vote if the member has pre-vote enabled.
     pub(super) fn stand(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         self.members[member].hear(ctx.now);
         let ask = if self.members[member].pre_vote { Ask::Pre } else { Ask::Vote };
         self.campaign(member, ask, ctx);
     }
 
-    /// Asks for pre-votes, or raises the term, votes for itself and asks for votes.
+    /// Starts a campaign phase. A pre-vote sends its requests immediately. A real vote increments the term and persists
+    /// the candidate's own vote first.
     pub(super) fn campaign(&mut self, member: usize, ask: Ask, ctx: &mut Ctx<'_>) {
         let term = self.members[member].hard.term + 1;
         self.members[member].lead = None;
@@ -67,7 +69,8 @@ impl Etcd {
         }
     }
 
-    /// A candidate's own vote is durable: only now may it ask.
+    /// Sends a candidate's vote requests once its vote for itself is durable. The only voter of a cluster becomes
+    /// leader instead.
     pub(super) fn voted(&mut self, member: usize, term: Term, ctx: &mut Ctx<'_>) {
         let me = &self.members[member];
         let ballot = me.ballot.filter(|ballot| ballot.term == term && ballot.ask != Ask::Pre);
@@ -82,7 +85,7 @@ impl Etcd {
         self.ask_all(member, ctx);
     }
 
-    /// A request for a vote arrives.
+    /// Handles a vote or pre-vote request from candidate `from` to voter `to`.
     pub(super) fn asked(&mut self, from: usize, to: usize, ask: Ask, term: Term, ctx: &mut Ctx<'_>) {
         let Some(ballot) = self.members[from].ballot.filter(|ballot| ballot.term == term) else { return };
         if !self.wired(from, to) {
@@ -111,14 +114,15 @@ impl Etcd {
             me.save(Hard { term, vote: Some(from as u8) }, to, ctx.now, &settings, ctx);
             self.arm(to, ctx);
         }
-        // A new term or vote is on disk before the answer leaves.
+        // A new term or vote must be persisted before the response is sent.
         let durable = self.members[to].disk.last().map_or(ctx.now, |(_, durable)| (*durable).max(ctx.now));
         let start = self.members[to].starts;
         let (from, to) = (from as u8, to as u8);
         self.push_at(durable, EtcdEvent::Saved { from: to, to: from, ask, term, granted, start }, ctx);
     }
 
-    /// A voter's term and vote are on its disk, unless it has died meanwhile: the answer leaves.
+    /// Sends a vote response once the voter's term and vote are durable, unless its process has stopped or restarted
+    /// since.
     pub(super) fn saved(&mut self, saved: EtcdEvent, ctx: &mut Ctx<'_>) {
         let EtcdEvent::Saved { from, to, ask, term, granted, start } = saved else { return };
         let voter = &self.members[usize::from(from)];
@@ -136,7 +140,7 @@ impl Etcd {
         let granted = ballot.term >= me.hard.term && free && ballot.tip >= me.log.tip(ctx.now);
         let term = me.hard.term;
         let delay = self.settings.wire(ctx, to, from, Leg::Answer, ballot_key(Ask::Pre, ballot.term));
-        // A refusal carries the voter's own term: a newer one ends the campaign, an older one is ignored there.
+        // A rejection carries the voter's own term. A newer term ends the campaign; the candidate ignores an older one.
         let asker = ballot.term - 1;
         if granted || term == asker {
             let answer =
@@ -147,7 +151,8 @@ impl Etcd {
         }
     }
 
-    /// Whether a voter ignores campaigns, since it has heard of a leader within an election time-out.
+    /// Returns whether a member ignores vote requests because it is the leader or has heard from one within the
+    /// election timeout.
     fn in_lease(&self, member: usize, ctx: &Ctx<'_>) -> bool {
         let me = &self.members[member];
         if me.leads() {
@@ -157,7 +162,7 @@ impl Etcd {
         me.lead.is_some() && ((!self.eager && self.hears(member)) || waited < self.settings.election)
     }
 
-    /// A vote or its refusal arrives.
+    /// Handles a vote or pre-vote response at candidate `to`, and ends the campaign phase once the result is certain.
     pub(super) fn answered(
         &mut self,
         from: usize,
@@ -193,7 +198,7 @@ impl Etcd {
         }
     }
 
-    /// Whether what one member has sent reaches the other now.
+    /// Returns whether a message from member `from` can be delivered to member `to` now.
     fn wired(&self, from: usize, to: usize) -> bool {
         let (sender, me) = (&self.members[from], &self.members[to]);
         me.runs() && self.linked_to(from, to) && !me.removed && !sender.removed
@@ -207,7 +212,8 @@ impl Etcd {
         }
     }
 
-    /// Follows `lead`, or nobody yet, in `term`, which is not older than its own.
+    /// Makes the member a follower of `lead` (`None` if no leader is known) in `term`, which must not be older than its
+    /// current term.
     pub(super) fn become_follower(&mut self, member: usize, term: Term, lead: Option<usize>, ctx: &mut Ctx<'_>) {
         self.stop_leading(member, ctx);
         self.leave_leaders(member, term, ctx);
@@ -225,7 +231,8 @@ impl Etcd {
         self.arm(member, ctx);
     }
 
-    /// Has a majority of votes: leads, and writes an empty entry that must be committed before it serves.
+    /// Makes the election winner the leader and appends an empty entry, which must be committed before the leader
+    /// serves requests.
     fn become_leader(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let term = self.members[member].hard.term;
         self.history.lead(member, term);
@@ -251,7 +258,7 @@ impl Etcd {
     }
 }
 
-/// The ordinal of a ballot's draws.
+/// Returns the key for sampling the network delays of one round of voting.
 fn ballot_key(ask: Ask, term: Term) -> u64 {
     u64::from(term) * 4 + ask as u64
 }

@@ -1,4 +1,4 @@
-//! What befalls members short of a crash: a slow disk, a path to one other that is cut, data that are corrupt.
+//! etcd faults other than crashes: slow disks, partial network partitions and data corruption.
 
 use super::Etcd;
 use super::contact::End;
@@ -7,31 +7,31 @@ use crate::world::ids::MasterId;
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Fact;
 
-/// What nature does to members, beside the signals that stop them.
+/// A fault, or a recovery from one, that affects an etcd member without stopping its process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EtcdDisturbance {
-    /// Each write to the disk of a master's member takes at least so long; zero mends it.
+    /// Sets a minimum fsync latency for a member's disk. Zero restores normal latency.
     SlowDisk {
-        /// Which master.
+        /// The control-plane node whose etcd disk is affected.
         master: MasterId,
-        /// How long.
+        /// The minimum latency of each fsync.
         fsync: Span,
     },
-    /// A master's member and the leader do not reach each other, while both reach the others.
+    /// Cuts the network path between this node's member and the leader. Both can still reach the other members.
     CutFromLeader(MasterId),
-    /// All paths of a master's member that were cut so are whole again.
+    /// Restores every network path that `CutFromLeader` cut for this node's member.
     MendPaths(MasterId),
-    /// The data of a master's member are corrupt, which it finds when it starts next, or are brought back.
+    /// Corrupts or repairs a member's data. The member detects corruption the next time it starts.
     CorruptMember {
-        /// Which master.
+        /// The control-plane node whose etcd data is affected.
         master: MasterId,
-        /// Whether they are.
+        /// `true` to corrupt the data, `false` to repair it.
         corrupt: bool,
     },
 }
 
 impl Etcd {
-    /// Nature acts.
+    /// Injects a fault into an etcd member, or recovers from one.
     pub fn befalls(&mut self, what: EtcdDisturbance, ctx: &mut Ctx<'_>) {
         match what {
             EtcdDisturbance::SlowDisk { master, fsync } => self.set_slow_disk(master, fsync, ctx),
@@ -42,7 +42,7 @@ impl Etcd {
         }
     }
 
-    /// Each write to the member's disk takes at least so long from now on; zero mends it.
+    /// Sets a minimum fsync latency for the member's disk. Zero restores normal latency.
     pub fn set_slow_disk(&mut self, member: MasterId, fsync: Span, ctx: &mut Ctx<'_>) {
         let Some(me) = self.members.get_mut(member.0 as usize) else { return };
         me.stall = fsync;
@@ -50,13 +50,13 @@ impl Etcd {
         if self.members[member.0 as usize].leads() {
             self.arm_leader(member.0 as usize, ctx);
         }
-        // None of the writes under way is sure to be in time any more.
+        // In-flight writes may no longer commit before their deadlines, so schedule their timeouts.
         self.time_waiting(ctx);
         self.announce(ctx);
     }
 
-    /// The member and the leader of now do not reach each other, while both reach the others; for a leader, the follower
-    /// after it.
+    /// Cuts the network path between the member and the current leader; both can still reach the other members. If the
+    /// member is the leader, or there is no leader, cuts the path to the next connected member instead.
     pub fn cut_from_leader(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         let (me, all) = (member.0 as usize, self.members.len());
@@ -74,7 +74,7 @@ impl Etcd {
         self.announce(ctx);
     }
 
-    /// Every cut path of the member is whole again.
+    /// Restores every network path that `cut_from_leader` cut for this member.
     pub fn mend_paths(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         let me = member.0 as usize;
@@ -86,7 +86,7 @@ impl Etcd {
         self.announce(ctx);
     }
 
-    /// Whether packets pass between two members' machines.
+    /// Returns whether there is a working network path between two members' nodes.
     pub(super) fn linked_to(&self, a: usize, b: usize) -> bool {
         let cut = |&(one, other): &(u8, u8)| {
             let pair = (usize::from(one), usize::from(other));
@@ -95,14 +95,14 @@ impl Etcd {
         self.members[a].linked && self.members[b].linked && !self.cuts.iter().any(cut)
     }
 
-    /// The data on the member's disk are corrupt: it runs on, and will not start with them again.
+    /// Corrupts the member's data on disk. The process keeps running, but its next start fails.
     pub fn corrupt(&mut self, member: MasterId) {
         if let Some(me) = self.members.get_mut(member.0 as usize) {
             me.corrupt = true;
         }
     }
 
-    /// Its data are brought back from the others; it starts, if it was to run.
+    /// Repairs the member's corrupt data, and starts the process if the corruption had prevented it from starting.
     pub fn mend_data(&mut self, member: MasterId, ctx: &mut Ctx<'_>) {
         let Some(me) = self.members.get_mut(member.0 as usize) else { return };
         me.corrupt = false;
@@ -111,12 +111,14 @@ impl Etcd {
         }
     }
 
-    /// How often a member's process has started; nothing where it found its data corrupt.
+    /// Returns how many times the member's process has started, or `None` if corrupt data is preventing it from
+    /// starting.
     pub(crate) fn sound_starts(&self, member: MasterId) -> Option<u32> {
         self.members.get(member.0 as usize).filter(|me| me.kept_down.is_none()).map(|me| me.starts)
     }
 
-    /// Whether the member ends at once, finding its data corrupt.
+    /// Returns whether corrupt data prevents the member from starting. If so, records a trace event and saves `version`
+    /// for a start after the repair.
     pub(super) fn finds_corrupt(&mut self, member: usize, version: Version, ctx: &mut Ctx<'_>) -> bool {
         if !self.members[member].corrupt {
             return false;
@@ -126,7 +128,7 @@ impl Etcd {
         true
     }
 
-    /// Nobody wants the member to run any more.
+    /// Cancels the start that would follow a repair of the member's corrupt data.
     pub(super) fn let_go(&mut self, member: MasterId) {
         if let Some(me) = self.members.get_mut(member.0 as usize) {
             me.kept_down = None;

@@ -1,104 +1,105 @@
-//! Laws that no run may break. Source: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm",
-//! figure 3; etcd `raft/tla`.
+//! Self-checks of Raft's safety properties, which must hold in every run. Source: Ongaro and Ousterhout, "In Search of
+//! an Understandable Consensus Algorithm", figure 3; etcd `raft/tla`.
 
 use super::Etcd;
 use super::log::{Index, Log, Term};
 use super::membership::Set;
 use crate::base::Time;
 
-/// Votes of this many terms back are remembered; a candidate waits for its votes for one election time-out.
+/// Number of past terms for which votes are kept to detect double voting. This is ample, because a candidate waits only
+/// one election timeout for votes.
 const TERMS_REMEMBERED: Term = 64;
 
-/// A broken law of Raft: a defect of this model, never of a plan.
+/// A violation of a Raft safety property. It always indicates a bug in the simulator, never in the upgrade plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Broken {
-    /// Two members led in one term.
+    /// Two members were leader in the same term.
     #[error("two etcd members were leader in term {term}")]
     ElectionSafety {
-        /// The term.
+        /// The Raft term that had two leaders.
         term: u32,
     },
-    /// A member voted for two candidates in one term.
+    /// A member voted for two different candidates in the same term.
     #[error("etcd member {member} voted twice in term {term}")]
     OneVotePerTerm {
-        /// The voter.
+        /// The member that voted twice.
         member: u32,
-        /// The term.
+        /// The Raft term in which the member voted twice.
         term: u32,
     },
-    /// Two logs agree on an entry and differ before it.
+    /// Two logs contain the same entry but differ at an earlier index.
     #[error("the logs of etcd members {one} and {other} both contain entry {index} but differ before it")]
     LogMatching {
-        /// A member.
+        /// The first of the two members whose logs conflict.
         one: u32,
-        /// Another.
+        /// The second of the two members whose logs conflict.
         other: u32,
-        /// The entry.
+        /// The index of the entry that both logs contain.
         index: u64,
     },
-    /// A leader's log lost or changed an entry while it led.
+    /// A leader deleted or overwrote an entry in its own log.
     #[error("etcd leader {member} overwrote entry {index} of its own log")]
     LeaderAppendOnly {
-        /// The leader.
+        /// The leader whose log changed.
         member: u32,
-        /// The entry.
+        /// The index of the deleted or overwritten entry.
         index: u64,
     },
-    /// A leader committed, by counting, an entry of an older term.
+    /// A leader committed an entry from an earlier term by counting replicas, which Raft forbids.
     #[error("etcd leader {member} directly committed entry {index} from term {term}, which is not its current term")]
     CommitOfOwnTerm {
-        /// The leader.
+        /// The leader that committed the entry.
         member: u32,
-        /// The entry.
+        /// The index of the wrongly committed entry.
         index: u64,
-        /// The entry's term.
+        /// The term in which the entry was written.
         term: u32,
     },
-    /// The newest leader lacks a committed entry.
+    /// The latest leader's log is missing a committed entry.
     #[error("the log of etcd leader {member} is missing committed entry {index}")]
     LeaderCompleteness {
-        /// The leader.
+        /// The leader whose log is incomplete.
         member: u32,
-        /// The entry.
+        /// The index of the first missing entry.
         index: u64,
     },
-    /// A member takes something for committed that is not.
+    /// A member considers an entry committed that is not in the cluster's committed log.
     #[error("etcd member {member} disagrees with another member about the committed entry at index {index}")]
     StateMachineSafety {
-        /// The member.
+        /// The member whose log disagrees with the committed log.
         member: u32,
-        /// The entry.
+        /// The first log index at which the member disagrees with the committed log.
         index: u64,
     },
-    /// A committed entry is on the disks of less than a majority.
+    /// A committed entry is persisted on fewer than a quorum of members.
     #[error("committed etcd log entry {index} is persisted on only {disks} members, fewer than a quorum")]
     CommittedIsDurable {
-        /// The entry.
+        /// The index of the committed entry.
         index: u64,
-        /// So many disks hold it.
+        /// Number of voters that have persisted the entry.
         disks: u32,
     },
-    /// The commit index went back.
+    /// The commit index decreased.
     #[error("etcd's commit index moved backwards to {index}")]
     CommitMonotone {
-        /// The new, lower index.
+        /// The new, lower commit index.
         index: u64,
     },
-    /// A write that a client was told is stored, is not.
+    /// A write that was acknowledged to a client is not in the committed log.
     #[error("etcd lost write {index} after acknowledging it")]
     AcknowledgedIsStored {
-        /// The entry.
+        /// The log index of the lost write.
         index: u64,
     },
 }
 
-/// What has happened, as far as laws need it.
+/// The record of past leaders, votes and commits that the Raft safety checks need.
 #[derive(Clone, Debug)]
 pub(super) struct History {
     leaders: Vec<(Term, u8)>,
     votes: Vec<(Term, u8, u8)>,
     committed: Log,
-    /// Who voted when the last entry was committed.
+    /// The voting members at the time of the last commit.
     pub(super) electorate: Set,
     acknowledged: Option<(Index, Term)>,
     broken: Option<Broken>,
@@ -119,7 +120,7 @@ impl History {
         }
     }
 
-    /// That of a group that begins with a snapshot.
+    /// Creates the history of a cluster that was restored from a snapshot.
     pub(super) fn restored(term: Term, electorate: Set, now: Time) -> History {
         let mut committed = Log::default();
         committed.append(term, now, now);
@@ -127,7 +128,7 @@ impl History {
         History { leaders: Vec::new(), votes: Vec::new(), committed, electorate, acknowledged: None, broken: None }
     }
 
-    /// A member was elected.
+    /// Records that `member` won the election for `term`, and checks that no other member did.
     pub(super) fn lead(&mut self, member: usize, term: Term) {
         if self.leaders.iter().any(|(t, m)| *t == term && usize::from(*m) != member) {
             self.broken.get_or_insert(Broken::ElectionSafety { term });
@@ -135,7 +136,7 @@ impl History {
         self.leaders.push((term, member as u8));
     }
 
-    /// A vote has reached its candidate.
+    /// Records a vote that reached its candidate, and checks that the voter has not voted for another in this term.
     pub(super) fn vote(&mut self, voter: usize, term: Term, candidate: usize) {
         let twice = |(t, v, c): &(Term, u8, u8)| *t == term && usize::from(*v) == voter && usize::from(*c) != candidate;
         if self.votes.iter().any(twice) {
@@ -145,7 +146,7 @@ impl History {
         self.votes.push((term, voter as u8, candidate as u8));
     }
 
-    /// A leader commits its log up to `upto`, in `own` term.
+    /// Records that the leader of term `own` committed `log` up to `upto`, and checks this against earlier commits.
     pub(super) fn commit(&mut self, leader: usize, log: &Log, upto: Index, own: Term, now: Time) {
         if let Some(term) = log.term_at(upto).filter(|term| *term != own) {
             self.broken.get_or_insert(Broken::CommitOfOwnTerm { member: leader as u32, index: upto, term });
@@ -164,7 +165,7 @@ impl History {
         self.committed.forget_writes();
     }
 
-    /// A client is told that its write is stored.
+    /// Records that a write was acknowledged to its client, and checks that acknowledged indices increase.
     pub(super) fn acknowledge(&mut self, index: Index, term: Term) {
         if self.acknowledged.is_some_and(|(before, _)| before >= index) {
             self.broken.get_or_insert(Broken::CommitMonotone { index });
@@ -174,7 +175,7 @@ impl History {
 }
 
 impl Etcd {
-    /// Notes how long each leader's log is, and that it still holds what it held.
+    /// Checks that each leader's log still contains its previous last entry, and records the current last entry.
     pub(super) fn watch_leaders(&mut self, now: Time) {
         for (member, me) in self.members.iter_mut().enumerate() {
             let Some(leading) = &mut me.leading else { continue };
@@ -186,11 +187,11 @@ impl Etcd {
         }
     }
 
-    /// Checks the laws of Raft against the state as it stands and against what has happened. Cheap: linear in the
+    /// Checks Raft's safety properties against the current state and the recorded history. The cost is linear in the
     /// number of terms, not of entries.
     ///
     /// # Errors
-    /// The first law found broken.
+    /// Returns the first violation found.
     pub fn check(&self) -> Result<(), Broken> {
         self.history.broken.map_or(Ok(()), Err)?;
         if self.lost {
@@ -239,7 +240,8 @@ impl Etcd {
         let voters = self.history.electorate;
         let voting = self.members.iter().enumerate().filter(|(member, _)| voters & (1 << member) != 0);
         let disks = voting.filter(|(_, me)| holds(&me.log)).count();
-        // A majority of all voters, whatever the group itself takes for one.
+        // Compute the majority here instead of calling `quorum`, so that this check is independent of the code under
+        // test.
         if disks <= voters.count_ones() as usize / 2 {
             return Err(Broken::CommittedIsDurable { index, disks: disks as u32 });
         }

@@ -1,48 +1,49 @@
-//! What a leader knows: how far each follower is, and who has answered lately.
+//! The Raft leader's state: each follower's replication progress and most recent response.
 
 use super::log::{Index, Term, keep_last_of, last_done};
 use crate::base::Time;
 
-/// How a leader's stream to a follower stands.
+/// The state of the leader's replication stream to one follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flow {
-    /// No connection.
+    /// The leader has no connection to the follower.
     Gone,
-    /// A first message is on its way, or was refused for its old term.
+    /// The leader's first message is in transit, or was rejected because its term is outdated.
     Probing,
-    /// The follower has accepted the leader; missing entries are on their way.
+    /// The follower has accepted the leader and is catching up on missing entries.
     Joining,
-    /// Each new entry is sent at once.
+    /// The follower has caught up, and each new entry is sent to it immediately.
     Flowing,
 }
 
-/// An acknowledgement on its way.
+/// A follower's acknowledgement of log entries, which may still be in transit.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ack {
-    /// Everything up to here.
+    /// The highest log index that is acknowledged.
     pub(super) index: Index,
-    /// When the follower has it on disk and sends the acknowledgement.
+    /// When the follower has persisted the entries and sends the acknowledgement.
     pub(super) durable: Time,
-    /// When the leader gets it.
+    /// When the acknowledgement reaches the leader.
     pub(super) at: Time,
 }
 
-/// A leader's stream to one follower.
+/// The leader's replication stream to one follower.
 #[derive(Clone, Debug)]
 pub(super) struct Stream {
     pub(super) flow: Flow,
-    /// Since when they are connected.
+    /// When the leader opened this stream to the follower.
     pub(super) opened: Time,
-    /// Since when the follower hears the leader; heartbeats count from here.
+    /// When the follower accepted the leader. Only heartbeats sent after this time count.
     pub(super) accepted: Time,
-    /// The last time the leader got an answer. While the follower hears the leader this is the first such time.
+    /// When the leader last received a response from the follower. While heartbeats are flowing, this holds the time of
+    /// the first response; it is updated when the stream closes.
     pub(super) active: Time,
-    /// Acknowledged and forgotten.
+    /// The highest acknowledged log index as of the last pruning of `acks`.
     pub(super) matched: Index,
     pub(super) acks: Vec<Ack>,
-    /// Arrival of the last entry sent: the wire keeps the order.
+    /// Arrival time of the last entry sent. Later entries cannot arrive earlier, because delivery is in order.
     pub(super) tail: Time,
-    /// Eager mode: acknowledged by an event.
+    /// The highest log index acknowledged through an `Acked` event. Used only in the eager test mode.
     pub(super) counted: Index,
 }
 
@@ -60,7 +61,7 @@ impl Stream {
         }
     }
 
-    /// Whether heartbeats reach the follower and are accepted.
+    /// Returns whether the follower receives and accepts the leader's heartbeats.
     pub(super) fn hears(&self) -> bool {
         match self.flow {
             Flow::Gone | Flow::Probing => false,
@@ -68,12 +69,12 @@ impl Stream {
         }
     }
 
-    /// Up to which index acknowledgements have come by `now`.
+    /// Returns the highest log index whose acknowledgement has reached the leader by `now`.
     pub(super) fn matched_at(&self, now: Time) -> Index {
         last_done(&self.acks, |ack| ack.at <= now).map_or(self.matched, |last| self.acks[last].index.max(self.matched))
     }
 
-    /// When the acknowledgement of this index comes.
+    /// Returns when the acknowledgement of entry `index` reaches the leader, or `Time::NEVER` if none is expected.
     pub(super) fn acked_from(&self, index: Index) -> Time {
         if self.matched >= index {
             return Time::ZERO;
@@ -81,12 +82,13 @@ impl Stream {
         self.acks.iter().find(|ack| ack.index >= index).map_or(Time::NEVER, |ack| ack.at)
     }
 
-    /// The last acknowledgement that has come by `now`.
+    /// Returns the arrival time of the last acknowledgement received by `now`, or `Time::ZERO` if there is none.
     pub(super) fn last_ack(&self, now: Time) -> Time {
         self.acks.iter().rev().map(|ack| ack.at).find(|at| *at <= now).unwrap_or(Time::ZERO)
     }
 
-    /// Forgets acknowledgements that have come, but the newest: its time is a sign of life.
+    /// Discards acknowledgements that have arrived, except the newest, whose time shows when the follower was last
+    /// active.
     #[inline]
     pub(super) fn prune(&mut self, now: Time) {
         if let Some(newest) = keep_last_of(&mut self.acks, |ack| ack.at <= now) {
@@ -95,28 +97,29 @@ impl Stream {
     }
 }
 
-/// A leader's time in office.
+/// The state that a member keeps while it is the Raft leader.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState {
-    /// Since when.
+    /// When the member became leader.
     pub(super) since: Time,
-    /// Ticks of its first check-quorum round that had passed by then.
+    /// Ticks of the first quorum-check interval that had already elapsed at `since`.
     pub(super) lead_in: u32,
-    /// Index of its first, empty entry; it serves once that is committed.
+    /// Index of the empty entry that the leader appended when elected. The leader serves requests once it is committed.
     pub(super) first: Index,
-    /// When the last proposal reaches it; proposals keep their order.
+    /// When the most recent proposal reaches the leader. Later proposals cannot arrive earlier.
     pub(super) gate: Time,
-    /// By member; its own is never used.
+    /// The replication stream to each member, by member index. The leader's own element is unused.
     pub(super) streams: Vec<Stream>,
-    /// It hands over to this member and drops proposals meanwhile.
+    /// The target of an ongoing leadership transfer. The leader drops proposals while this is set.
     pub(super) transfer: Option<u8>,
-    /// Only the newest alarms count.
+    /// Generation of the leader's commit and quorum-check timers. Events with a different generation are ignored.
     pub(super) alarm: u32,
-    /// The entry whose commit has an alarm, and when that rings.
+    /// The log index and time of the scheduled commit event, if there is one.
     pub(super) next_commit: Option<(Index, Time)>,
-    /// A check-quorum alarm is pending.
+    /// Whether a quorum check is scheduled.
     pub(super) check_armed: bool,
-    /// The end of its log when it was last looked at: a leader only appends.
+    /// The term and index of the leader's last entry at the previous invariant check. Used to verify that a leader only
+    /// appends.
     pub(super) kept: (Term, Index),
 }
 

@@ -1,22 +1,22 @@
-//! A member's log: which term wrote each index, and which part has reached its disk.
+//! A member's Raft log: the term of each entry, and which entries have been persisted.
 //!
-//! An entry is named by (index, term) and by nothing else, so a log is a list of term runs.
+//! Entries have no payload and are identified only by index and term, so the log is run-length encoded by term.
 
 use crate::base::Time;
 
-/// A number of an entry; the first is 1.
+/// The position of an entry in the Raft log, starting at 1.
 pub(super) type Index = u64;
-/// A term of office.
+/// A Raft election term.
 pub(super) type Term = u32;
 
-/// Entries from `first` on were written in `term`, until the next run.
+/// Consecutive log entries written in the same `term`, from index `first` up to the start of the next `Run`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Run {
     pub(super) first: Index,
     pub(super) term: Term,
 }
 
-/// Entries on their way to the disk.
+/// A range of log entries, with the times at which they arrive at the member and become durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Write {
     first: Index,
@@ -25,7 +25,7 @@ struct Write {
     durable: Time,
 }
 
-/// A log. Its newest entries may still be on the wire or in memory.
+/// A member's Raft log. The newest entries may still be in transit, or received but not yet persisted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Log {
     runs: Vec<Run>,
@@ -33,13 +33,14 @@ pub(super) struct Log {
     writes: Vec<Write>,
 }
 
-/// The place of the last item that is done. They are done in their order: mostly all, in a burst the first few.
+/// Returns the index of the last item for which `done` is true. All such items must precede the others. Optimized for
+/// the common cases that all items, or only the first few, are done.
 #[inline]
 pub(super) fn last_done<T>(items: &[T], done: impl Fn(&T) -> bool) -> Option<usize> {
     if done(items.last()?) { Some(items.len() - 1) } else { items.iter().position(|item| !done(item))?.checked_sub(1) }
 }
 
-/// Of the items that are done only the last one stays; which that is.
+/// Removes all items for which `done` is true except the last one, and returns that item.
 #[inline]
 pub(super) fn keep_last_of<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> bool) -> Option<T> {
     let over = last_done(items, done)?;
@@ -53,22 +54,22 @@ pub(super) fn keep_last_of<T: Copy>(items: &mut Vec<T>, done: impl Fn(&T) -> boo
 }
 
 impl Log {
-    /// The last index, entries on the wire included.
+    /// Returns the index of the last entry, including entries still in transit.
     pub(super) fn last(&self) -> Index {
         self.last
     }
 
-    /// The last index that has arrived by `now`.
+    /// Returns the index of the last entry that the member has received by `now`.
     pub(super) fn arrived(&self, now: Time) -> Index {
         self.writes.iter().find(|write| write.arrives > now).map_or(self.last, |write| write.first - 1)
     }
 
-    /// The last index that is on disk at `now`.
+    /// Returns the index of the last entry that is on disk at `now`.
     pub(super) fn durable(&self, now: Time) -> Index {
         self.writes.iter().find(|write| write.durable > now).map_or(self.last, |write| write.first - 1)
     }
 
-    /// When this index is on disk; never, if the log does not hold it.
+    /// Returns when entry `index` becomes durable, or `Time::NEVER` if the log does not contain it.
     pub(super) fn durable_from(&self, index: Index) -> Time {
         if index > self.last {
             return Time::NEVER;
@@ -76,17 +77,17 @@ impl Log {
         self.writes.iter().find(|write| write.last >= index).map_or(Time::ZERO, |write| write.durable)
     }
 
-    /// The arrival of the newest entries that have arrived by `now`, as far as remembered.
+    /// Returns the latest arrival time of an entry at or before `now`, or `Time::ZERO` if none is recorded.
     pub(super) fn last_arrival(&self, now: Time) -> Time {
         self.writes.iter().rev().map(|write| write.arrives).find(|at| *at <= now).unwrap_or(Time::ZERO)
     }
 
-    /// When the last entry on its way is on disk.
+    /// Returns when the most recently appended entry becomes durable.
     pub(super) fn durable_tail(&self) -> Time {
         self.writes.last().map_or(Time::ZERO, |write| write.durable)
     }
 
-    /// The term of an entry; index 0 has term 0.
+    /// Returns the term of entry `index`, or `None` if the log does not contain it. Index 0 has term 0.
     pub(super) fn term_at(&self, index: Index) -> Option<Term> {
         match index {
             0 => Some(0),
@@ -95,13 +96,14 @@ impl Log {
         }
     }
 
-    /// (term, index) of the last entry that has arrived: what votes are judged by.
+    /// Returns the term and index of the last entry received by `now`. Voters compare this pair to decide whether a
+    /// candidate's log is up to date.
     pub(super) fn tip(&self, now: Time) -> (Term, Index) {
         let last = self.arrived(now);
         (self.term_at(last).unwrap_or(0), last)
     }
 
-    /// Adds one entry and returns its index.
+    /// Appends one entry and returns its index.
     pub(super) fn append(&mut self, term: Term, arrives: Time, durable: Time) -> Index {
         self.last += 1;
         if self.runs.last().is_none_or(|run| run.term != term) {
@@ -111,20 +113,21 @@ impl Log {
         self.last
     }
 
-    /// Entries from here on that are still to arrive: index and arrival.
+    /// Returns the index and arrival time of each in-transit entry. `after` is the index of the last entry already
+    /// received.
     pub(super) fn coming(&self, after: Index) -> Vec<(Index, Time)> {
         let later = self.writes.iter().filter(|write| write.first > after);
         later.flat_map(|write| (write.first..=write.last).map(|index| (index, write.arrives))).collect()
     }
 
-    /// Forgets how long ago entries reached the disk. The newest of those on disk is kept: its arrival is the last
-    /// sign of life of a leader.
+    /// Discards the timing records of entries that are already durable. Keeps the newest, because its arrival may be
+    /// the last contact with the leader.
     pub(super) fn prune(&mut self, now: Time) {
         keep_last_of(&mut self.writes, |write| write.durable <= now);
     }
 
-    /// Takes over the other log up to `upto` where that only goes on in the same term; whether it does. For a record that
-    /// no crash touches.
+    /// Extends this log to `upto` if `other` merely continues it in the same term, and returns whether it did. Records
+    /// no write times, so use it only for logs that never crash.
     pub(super) fn goes_on(&mut self, other: &Log, upto: Index) -> bool {
         let goes_on = self.runs == other.runs && (self.last..=other.last).contains(&upto);
         if goes_on {
@@ -133,7 +136,7 @@ impl Log {
         goes_on
     }
 
-    /// Takes everything for durable: for a record that no crash touches.
+    /// Treats all entries as durable by discarding their write times. Use it only for logs that never crash.
     pub(super) fn forget_writes(&mut self) {
         self.writes.clear();
     }
@@ -157,7 +160,7 @@ impl Log {
         self.writes.clear();
     }
 
-    /// How far two logs are the same.
+    /// Returns the last index up to which the two logs are identical.
     pub(super) fn common(&self, other: &Log) -> Index {
         let shorter = self.last.min(other.last);
         let same = self.runs.iter().zip(&other.runs).take_while(|(mine, theirs)| mine == theirs).count();
@@ -187,7 +190,8 @@ impl Log {
         true
     }
 
-    /// An index beyond their common part at which both logs name the same term: a broken law of Raft.
+    /// Returns an index after the logs' common prefix at which both have the same term, which violates Raft's Log
+    /// Matching property.
     pub(super) fn contradiction(&self, other: &Log) -> Option<Index> {
         let from = self.common(other) + 1;
         let upto = self.last.min(other.last);

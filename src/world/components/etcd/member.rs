@@ -1,4 +1,4 @@
-//! One member: its process, its term and vote, its election timer.
+//! The state of one etcd member: its process, Raft term and vote, and election timer.
 
 use super::delays::{Disk, Settings};
 use super::leading::LeaderState;
@@ -7,125 +7,129 @@ use super::membership::Set;
 use crate::base::{Span, Time, Version};
 use crate::world::messages::effects::Ctx;
 
-/// A member's process.
+/// The lifecycle state of an etcd member's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Process {
-    /// None.
+    /// The process is not running.
     Down,
-    /// Runs and accepts clients.
+    /// The process is running and accepts client requests.
     Up,
-    /// Got SIGTERM: waits for its clients, takes part in Raft and accepts no new request.
+    /// The process received SIGTERM and is waiting for its clients. It still takes part in Raft but rejects new
+    /// requests.
     Draining,
-    /// Its clients are gone: it hands over if it leads, and ends.
+    /// Client connections are closed. The process transfers leadership if it is the leader, and then exits.
     Leaving,
 }
 
-/// A role in Raft.
+/// A member's role in the Raft protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// Follows, or waits for somebody to follow.
+    /// The member follows a leader, or is waiting for one to be elected.
     Follower,
-    /// Asks whether it would be elected.
+    /// The member is requesting pre-votes to find out whether it could win an election.
     PreCandidate,
-    /// Asks for votes.
+    /// The member has started an election and is requesting votes.
     Candidate,
-    /// Leads.
+    /// The member has won the election for its current term.
     Leader,
 }
 
-/// Term and vote: what must be on disk before an answer.
+/// Raft's hard state: the term and vote, which must be persisted before the member responds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Hard {
     pub(super) term: Term,
     pub(super) vote: Option<u8>,
 }
 
-/// How votes are asked for.
+/// The kind of a Raft vote request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ask {
-    /// A pre-vote: would you vote for me?
+    /// A pre-vote, which asks whether the candidate would get the vote without changing any term.
     Pre,
-    /// A vote.
+    /// A regular vote request.
     Vote,
-    /// A vote on the leader's own order: leases do not count.
+    /// A vote request during a leadership transfer. Voters consider it even if they recently heard from the leader.
     HandOver,
 }
 
-/// A candidate's campaign.
+/// The state of a candidate's election campaign.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ballot {
     pub(super) ask: Ask,
-    /// The term it wants.
+    /// The Raft term for which the candidate is requesting votes.
     pub(super) term: Term,
-    /// The end of its log when it asked.
+    /// The term and index of the candidate's last log entry when the campaign started.
     pub(super) tip: (Term, Index),
-    /// Members that said yes, as bits.
+    /// Bit mask of the members that granted their vote.
     pub(super) granted: Set,
-    /// Members that said no, as bits.
+    /// Bit mask of the members that rejected the vote request.
     pub(super) refused: Set,
 }
 
-/// A member.
+/// The process state and Raft state of one etcd member.
 #[derive(Clone, Debug)]
 pub(super) struct Member {
     pub(super) process: Process,
     pub(super) linked: bool,
-    /// Each write to its disk takes at least so long.
+    /// Minimum fsync latency imposed by an injected slow-disk fault. Zero if the disk is healthy.
     pub(super) stall: Span,
-    /// What the next entries take.
+    /// Cached replication delays for the next few log entries.
     pub(super) ahead: super::delays::Ahead,
-    /// It will not start again with its data.
+    /// Whether the member's data is corrupt, which makes its next start fail.
     pub(super) corrupt: bool,
-    /// The version in which it would run if its data were sound.
+    /// If a start failed because of corrupt data, the etcd version to start once the data is repaired.
     pub(super) kept_down: Option<Version>,
-    /// Belongs to the group no more.
+    /// Whether the member has been removed from the cluster.
     pub(super) removed: bool,
-    /// Has started once, and so told the others its name.
+    /// Whether the member has started at least once, and has therefore published its name to the cluster.
     pub(super) published: bool,
-    /// Since when others can reach it, as far as that ever changed.
+    /// When the member last became reachable by its peers. Zero if it has been reachable for the whole run.
     pub(super) since: Time,
-    /// Of the process that started last.
+    /// The etcd version of the most recently started process.
     pub(super) version: Version,
-    /// An API server keeps watches open, which never end by themselves.
+    /// Whether an API server has watches open on this member. Watches never close on their own.
     pub(super) watched: bool,
-    /// Number of its process.
+    /// Number of times the process has started. Events carry this number so that those of an earlier process are
+    /// ignored.
     pub(super) starts: u32,
-    /// The first tick of its process.
+    /// The time of the current process's first Raft tick.
     pub(super) phase: Time,
     pub(super) pre_vote: bool,
     pub(super) hard: Hard,
-    /// Term and vote as written, and when each version is on disk; the last is the newest.
+    /// Recent writes of the term and vote, oldest first, each with the time at which it becomes durable.
     pub(super) disk: Vec<(Hard, Time)>,
     pub(super) log: Log,
     pub(super) commit: Index,
-    /// How far a leader has told it that entries are committed; some of them may still be on their way to it.
+    /// The highest commit index received from a leader. It may cover entries that have not arrived yet.
     pub(super) told: Index,
     pub(super) role: Role,
     pub(super) lead: Option<u8>,
-    /// When its election timer was last reset. While it hears its leader this lags; see `heard_at`.
+    /// When the election timer was last reset. Not updated for each heartbeat; `Etcd::close` brings it up to date when
+    /// heartbeats stop.
     pub(super) heard: Time,
-    /// Ticks that its timer was put forward by.
+    /// Number of ticks by which the election timer was fast-forwarded after startup.
     pub(super) credit: u32,
-    /// When that was; only a later sign of a leader takes it back.
+    /// When the election timer was fast-forwarded. Only a timer reset at or after this time clears `credit`.
     pub(super) credited: Time,
-    /// Its randomised election time-out, in ticks.
+    /// The randomized election timeout, in ticks.
     pub(super) patience: u32,
-    /// Draws of `patience` in this term.
+    /// Number of times the election timeout has been sampled in the current term.
     pub(super) redraws: u32,
-    /// Only the newest election alarm counts.
+    /// Generation of the election timer. A `Campaign` event with a different generation is ignored.
     pub(super) alarm: u32,
-    /// Eager mode: ticks since its timer was reset.
+    /// Ticks since the election timer was reset. Used only in the eager test mode.
     pub(super) elapsed: u32,
-    /// Whether its first time-out was already shortened.
+    /// Whether this process's one-time fast-forward of its election timer has been scheduled or is unnecessary.
     pub(super) advanced: bool,
-    /// When its process started.
+    /// When the current process started.
     pub(super) started: Time,
     pub(super) ballot: Option<Ballot>,
     pub(super) leading: Option<LeaderState>,
 }
 
 impl Member {
-    /// A running follower of `leader` in term 1, with the first entry of that term in its log.
+    /// Creates a running follower of `leader` in term 1, with that term's first entry committed. `version` is the etcd
+    /// version and whether pre-vote is enabled.
     pub(super) fn steady(leader: usize, phase: Time, version: (Version, bool), now: Time) -> Member {
         let hard = Hard { term: 1, vote: Some(leader as u8) };
         let mut log = Log::default();
@@ -149,7 +153,7 @@ impl Member {
         }
     }
 
-    /// A place for a member: no process, no data.
+    /// Creates an empty member slot, with no process and no data.
     pub(super) fn absent(phase: Time) -> Member {
         Member {
             process: Process::Down,
@@ -195,24 +199,24 @@ impl Member {
         self.leading.is_some()
     }
 
-    /// Up to where it knows entries to be committed: an entry that comes later than the word of its commit is known to
-    /// be committed when it arrives.
+    /// Returns the highest log index that this member knows to be committed. If it learns of a commit before it
+    /// receives the entry, the entry counts from its arrival.
     pub(super) fn committed(&self, now: Time) -> Index {
         if self.told <= self.commit { self.commit } else { self.commit.max(self.told.min(self.log.arrived(now))) }
     }
 
-    /// The `n`-th tick after `at`.
+    /// Returns the time of this member's `n`-th Raft tick after `at`.
     pub(super) fn tick_after(&self, at: Time, n: u32, tick: Span) -> Time {
         (at + Span::nanos(1)).next_tick(self.phase, tick) + tick * u64::from(n.saturating_sub(1))
     }
 
-    /// When its patience ends, if it hears nothing more.
+    /// Returns when the election timeout will expire if the timer is not reset.
     pub(super) fn deadline(&self, settings: &Settings) -> Time {
         let ticks = self.patience.saturating_sub(self.credit).max(1);
         self.tick_after(self.heard, ticks, settings.tick)
     }
 
-    /// Ticks since its timer was reset.
+    /// Returns the number of ticks since the election timer was reset, including fast-forwarded ticks.
     pub(super) fn waited(&self, now: Time, settings: &Settings) -> u32 {
         let count = |at: Time| match at.last_tick(self.phase, settings.tick) {
             Some(tick) => tick.since(self.phase).as_nanos() / settings.tick.as_nanos() + 1,
@@ -231,14 +235,14 @@ impl Member {
         self.elapsed = 0;
     }
 
-    /// Draws the next election time-out, as etcd does on every change of term or role.
+    /// Samples a new randomized election timeout, as etcd does on every change of term or role.
     pub(super) fn redraw(&mut self, member: usize, settings: &Settings, ctx: &Ctx<'_>) {
         let ordinal = (u64::from(self.hard.term) << 20) + u64::from(self.redraws);
         self.patience = settings.patience(ctx, member, ordinal);
         self.redraws += 1;
     }
 
-    /// Takes a new term and vote, and returns when they are on disk.
+    /// Sets a new term and vote, starts writing them to disk, and returns when they become durable.
     pub(super) fn save(&mut self, hard: Hard, member: usize, at: Time, settings: &Settings, ctx: &Ctx<'_>) -> Time {
         if hard.term != self.hard.term {
             self.redraws = 0;
@@ -252,11 +256,12 @@ impl Member {
         durable
     }
 
-    /// What a crash leaves of the member.
+    /// Stops the process and discards all state that was not on disk at `now`.
     pub(super) fn crash(&mut self, now: Time) {
         self.process = Process::Down;
         self.log.crash(now);
-        // It may have heard of a commit before it had the entry on disk; it will hear of it again.
+        // The commit index may cover entries that were not yet persisted. The member will learn it again from the
+        // leader.
         self.commit = self.commit.min(self.log.last());
         self.told = self.told.min(self.log.last());
         self.disk.retain(|(_, durable)| *durable <= now);

@@ -1,11 +1,12 @@
-//! Who belongs to the group: voters and learners, changed one member at a time through the log.
+//! etcd cluster membership: voters and learners, changed one member at a time through the Raft log.
 //!
-//! A change is an entry like any other, and a member goes by it once it knows the entry to be committed; so at any
-//! moment two configurations at most are in use, and their majorities overlap (Ongaro, "Consensus: Bridging Theory and
-//! Practice", 4.1). What is refused is refused by the member that is asked, before anything is written. Source: etcd
+//! A membership change is an ordinary log entry, and a member applies it once it knows that the entry is committed. At
+//! most two configurations are therefore in use at any time, and their quorums overlap (Ongaro, "Consensus: Bridging
+//! Theory and Practice", 4.1). The member that receives a request validates it before anything is written. Source: etcd
 //! `server/etcdserver/server.go` (`mayAddMember`, `mayRemoveMember`, `mayPromote`), `api/membership/cluster.go`.
 //!
-//! Simplification: a second change is refused while one is pending; the real one waits for its client's patience.
+//! Simplification: a second change is rejected while one is pending. In real etcd, the request waits until the client
+//! times out.
 
 use super::contact::End;
 use super::log::Index;
@@ -19,34 +20,38 @@ use crate::world::messages::fact::Fact;
 use crate::world::messages::membership::{MemberChange, MemberRefusal, Membership};
 use crate::world::messages::reported::MemberList;
 
-/// Members as bits, by number.
+/// A set of etcd members as a bit mask: bit `i` is member `i`.
 pub(super) type Set = u64;
 
-/// A peer must have been connected for so long before its group is changed. Source: etcd `server.go`, HealthInterval.
+/// How long a peer must have been connected to count as healthy for a membership change. Source: etcd `server.go`,
+/// HealthInterval.
 const HEALTHY_FOR: Span = Span::secs(5);
-/// Learners that a group may have at a time. Source: etcd `api/membership/cluster.go`, maxLearners; a flag from 3.6.
+/// Maximum number of learners in a cluster. Source: etcd `api/membership/cluster.go`, maxLearners; configurable by a
+/// flag since 3.6.
 const LEARNERS_MAX: u32 = 1;
-/// A learner is promoted when it has so many percent of what the leader has. Source: etcd `server.go`, readyPercent.
+/// Percentage of the leader's log that a learner must have before it can be promoted. Source: etcd `server.go`,
+/// readyPercent.
 const READY_PERCENT: u64 = 90;
-/// A member that was removed and knows it ends after this. Source: etcd `server.go`, `stopWithDelay` in `applyAll`.
+/// Delay between a member learning of its removal and its process exiting. Source: etcd `server.go`, `stopWithDelay` in
+/// `applyAll`.
 const EXPELLED_AFTER: Span = Span::secs(1);
-/// A leader decides on the cluster's version this often; ours: counted from the run's start. Source: etcd `server.go`,
-/// monitorVersionInterval.
+/// Interval at which the leader re-evaluates the cluster version. The model counts it from the start of the run.
+/// Source: etcd `server.go`, monitorVersionInterval.
 const VERSION_ROUND: Span = Span::secs(4);
-/// Learners exist from this version on. Source: etcd CHANGELOG-3.4.
+/// The first etcd version that supports learners. Source: etcd CHANGELOG-3.4.
 const LEARNERS_SINCE: (u16, u16) = (3, 4);
 
-/// Who belongs to the group.
+/// A membership configuration of the etcd cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Config {
-    /// They make majorities.
+    /// The voting members, which count toward quorum.
     pub(super) voters: Set,
-    /// They only follow.
+    /// The learners, which replicate the log but do not vote.
     pub(super) learners: Set,
 }
 
 impl Config {
-    /// The first so many members, all voters.
+    /// Creates a configuration in which members `0..members` are voters and there are no learners.
     pub(super) fn of(members: usize) -> Config {
         Config { voters: (0..members).fold(0, |set, member| set | 1 << member), learners: 0 }
     }
@@ -56,7 +61,7 @@ impl Config {
     pub(super) fn has(self, member: usize) -> bool {
         (self.voters | self.learners) & (1 << member) != 0
     }
-    /// With this change.
+    /// Returns the configuration that results from applying `change`.
     fn after(mut self, change: MemberChange) -> Config {
         let bit: Set = 1 << change.member().0;
         self.voters &= !bit;
@@ -68,15 +73,16 @@ impl Config {
         }
         self
     }
-    /// How many votes there are.
+    /// Returns the number of voting members.
     pub(super) fn size(self) -> usize {
         self.voters.count_ones() as usize
     }
-    /// The least value that a majority of the voters do not exceed; nothing without voters.
+    /// Returns the smallest value `v` such that `of(voter) <= v` for a quorum of voters, or `None` if there are no
+    /// voters.
     #[inline]
     pub(super) fn by_majority<T: Copy + Ord>(self, of: impl Fn(usize) -> T) -> Option<T> {
         let mut voting = self.voting();
-        // Every write asks this, and nearly every group has three voters.
+        // Fast path: this runs for every write, and almost every cluster has three voters.
         if let [Some(a), Some(b), Some(c), None] = [voting.next(), voting.next(), voting.next(), voting.next()] {
             let (a, b, c) = (of(a), of(b), of(c));
             return Some(a.min(b).max(a.max(b).min(c)));
@@ -85,7 +91,7 @@ impl Config {
         all.sort_unstable();
         all.get(all.len() / 2).copied()
     }
-    /// Those that vote, in order.
+    /// Iterates over the indices of the voting members in ascending order.
     pub(super) fn voting(self) -> impl Iterator<Item = usize> {
         let mut left = self.voters;
         std::iter::from_fn(move || {
@@ -96,16 +102,16 @@ impl Config {
     }
 }
 
-/// A change on its way through the log.
+/// A membership change that has been proposed but not yet committed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Changing {
     pub(super) request: RequestId,
     change: MemberChange,
-    /// Its place in the log, once it has one.
+    /// The index and term of the change's log entry, once the leader has appended it.
     pub(super) entry: Option<(Index, super::log::Term)>,
 }
 
-/// The version that the group goes by, and the next one with its moment.
+/// The etcd cluster version, and any pending increase with the time at which it takes effect.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClusterVersion {
     now: Version,
@@ -126,7 +132,7 @@ fn minor(version: Version) -> Version {
 }
 
 impl Etcd {
-    /// The group as this member knows it.
+    /// Returns the latest membership configuration that this member knows to be committed.
     #[inline]
     pub(super) fn config(&self, member: usize) -> Config {
         match self.configs.last() {
@@ -142,12 +148,12 @@ impl Etcd {
         known.map_or_else(Config::default, |(_, config)| *config)
     }
 
-    /// The group as it is committed.
+    /// Returns the most recently committed membership configuration.
     pub(super) fn newest(&self) -> Config {
         self.configs.last().map_or_else(Config::default, |(_, config)| *config)
     }
 
-    /// What a member is in the group; nothing before it was added and after it was removed.
+    /// Returns whether the member is a voter or a learner, or `None` if it has not been added or has been removed.
     pub fn standing(&self, member: MasterId) -> Option<Membership> {
         let (config, member) = (self.newest(), member.0 as usize);
         match (member < self.members.len() && config.has(member), config.votes(member)) {
@@ -157,18 +163,20 @@ impl Etcd {
         }
     }
 
-    /// The members, as a tool would list them.
+    /// Returns the current leader, voters and learners, as an upgrade tool would see them when listing members.
     pub fn member_list(&self) -> MemberList {
         let Config { voters, learners } = self.newest();
         MemberList { leader: self.shown.leader.map(|(member, _)| MasterId(member.into())), voters, learners }
     }
 
-    /// The version whose features the group uses: the oldest member's minor, once the leader has seen all of them.
+    /// Returns the cluster version, which determines the available features: the lowest minor version of any member, as
+    /// last determined by the leader.
     pub fn cluster_version(&self) -> Version {
         self.cluster_version.at(self.now)
     }
 
-    /// A place for one member more, which belongs to nothing yet; `None` where there are too many already.
+    /// Allocates a slot for a new member without adding it to the cluster. Returns `None` if all `MEMBERS_MAX` slots
+    /// are used.
     pub fn add_place(&mut self, ctx: &mut Ctx<'_>) -> Option<MasterId> {
         let place = self.members.len();
         if place >= super::MEMBERS_MAX as usize {
@@ -184,10 +192,10 @@ impl Etcd {
         Some(MasterId(place as u32))
     }
 
-    /// Asks for a change of the group. `EtcdNotice::Stored` tells how it ends.
+    /// Proposes a membership change. `EtcdNotice::Stored` reports the outcome.
     ///
     /// # Errors
-    /// With what the member that is asked has against it; then nothing is written.
+    /// Returns the reason if etcd rejects the change. In that case nothing is written to the log.
     pub fn reconfigure(
         &mut self,
         change: MemberChange,
@@ -203,7 +211,7 @@ impl Etcd {
         Ok(())
     }
 
-    /// Who is asked: a member that serves, and not the one that shall go where another does.
+    /// Chooses a serving member to receive a membership request, preferring one that is not the subject of the change.
     fn asked_member(&self, change: MemberChange) -> Option<usize> {
         let about = change.member().0 as usize;
         let serving = self.serving();
@@ -286,7 +294,7 @@ impl Etcd {
         if left == 0 || self.started(rest) < left / 2 + 1 {
             return Err(MemberRefusal::NotEnoughStarted);
         }
-        // One that cannot be reached anyway is no part of the majority.
+        // Removing an unreachable member is allowed, because it is not part of the active quorum.
         if about != via && !self.connected(via, about) {
             return Ok(());
         }
@@ -301,7 +309,8 @@ impl Etcd {
         self.members.iter().enumerate().filter(started).count()
     }
 
-    /// Voters that this member has been connected to for long enough, itself included.
+    /// Returns the number of voters that this member has been connected to for at least `HEALTHY_FOR`, including
+    /// itself.
     fn connected_voters(&self, member: usize) -> usize {
         let config = self.config(member);
         let long = |other: usize| {
@@ -314,21 +323,22 @@ impl Etcd {
         (0..self.members.len()).filter(counts).count()
     }
 
-    /// The request of a change has found its place in a log.
+    /// Records the log entry of `request`, if it is the pending membership change.
     pub(super) fn placed(&mut self, request: RequestId, entry: (Index, super::log::Term)) {
         if let Some(changing) = self.changing.as_mut().filter(|changing| changing.request == request) {
             changing.entry = Some(entry);
         }
     }
 
-    /// The request of a change has ended without one.
+    /// Clears the pending membership change if it is the failed `request` and never reached the log.
     pub(super) fn given_up(&mut self, request: RequestId) {
         if self.changing.is_some_and(|changing| changing.request == request && changing.entry.is_none()) {
             self.changing = None;
         }
     }
 
-    /// A leader commits up to `upto`: a change among the entries is in force. One whose entry was overwritten is lost.
+    /// Applies and returns the pending membership change if committing up to `upto` includes it. Discards the change if
+    /// its entry was overwritten.
     pub(super) fn change_committed(&mut self, leader: usize, upto: Index) -> Option<MemberChange> {
         let Changing { change, entry, .. } = self.changing?;
         let (index, term) = entry.filter(|(index, _)| *index <= upto)?;
@@ -340,7 +350,8 @@ impl Etcd {
         Some(change)
     }
 
-    /// What follows from a change that is in force now.
+    /// Handles a committed membership change: records a trace event, disconnects a removed member, and updates the
+    /// cluster version and timers.
     pub(super) fn changed(&mut self, change: MemberChange, ctx: &mut Ctx<'_>) {
         let member = change.member();
         ctx.note(Fact::MemberIs { member, standing: change.standing() });
@@ -351,7 +362,8 @@ impl Etcd {
         self.look_around(ctx);
     }
 
-    /// Nobody talks to a removed member any more; it ends if it has heard.
+    /// Disconnects a removed member from all peers. Its process exits shortly afterwards if it has learned of its
+    /// removal.
     fn expel(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let knows = self.hears(member) || self.members[member].leads();
         for other in 0..self.members.len() {
@@ -367,14 +379,15 @@ impl Etcd {
         self.time_waiting(ctx);
     }
 
-    /// A removed member's process ends.
+    /// Stops a removed member's process, unless it has already stopped or restarted.
     pub(super) fn expelled(&mut self, member: usize, start: u32, ctx: &mut Ctx<'_>) {
         if self.members[member].starts == start && self.members[member].process != Process::Down {
             self.kill(member, ctx);
         }
     }
 
-    /// Whether a member of this version may start in the group as it is.
+    /// Returns whether a member may start with this etcd version: the cluster's data must not be lost, the member must
+    /// belong to the cluster, and its minor version must not be below the cluster version.
     pub(super) fn admits(&self, member: usize, version: Version) -> bool {
         !self.lost
             && self.newest().has(member)
@@ -382,7 +395,8 @@ impl Etcd {
             && minor(version) >= self.cluster_version()
     }
 
-    /// The leader's look at the members' versions: once all run one, the group's rises to the oldest; it never falls.
+    /// Schedules an increase of the cluster version to the lowest member version, if all members are running a newer
+    /// minor version. The cluster version never decreases.
     pub(super) fn survey(&mut self) {
         let known = self.cluster_version();
         let config = self.newest();

@@ -1,13 +1,17 @@
-//! etcd: one Raft group, a member on each master.
+//! The etcd model: one Raft cluster with a member on each control-plane node.
 //!
-//! Members keep terms, votes and logs as the real ones do, and what they answer is on disk first. While leader, links
-//! and processes stay as they are, nothing of it is an event but the commit of a write: heartbeats, ticks and
-//! acknowledgements follow from phases and keyed delays, and are worked out when something changes (`contact`). From a
-//! disturbance until a leader serves again, campaigns, votes and first contacts are events (`election`, `replication`).
+//! Members keep terms, votes and logs as real etcd does, and persist them before responding. While the leader, network
+//! links and processes are unchanged, the only scheduled events are commits of writes. Heartbeats, ticks and
+//! acknowledgements are computed from timer phases and keyed random delays when something changes (`contact`). After a
+//! disruption, campaigns, votes and the leader's first messages are scheduled as events until a leader serves again
+//! (`election`, `replication`).
 //!
-//! Simplifications, all shorter than one network delay: a write is reported stored when its leader commits it, not
-//! half a round trip later at the member that accepted it; followers learn the commit index with it; a forwarded
-//! proposal takes its place in the leader's log when it is sent.
+//! Simplifications, each with an error below one network delay:
+//!
+//! - A write is reported as stored when the leader commits it, not half a round trip later at the member that accepted
+//!   it.
+//! - Followers learn the commit index at the time of the commit.
+//! - A forwarded proposal gets its index in the leader's log when it is sent.
 
 mod clients;
 mod contact;
@@ -49,102 +53,105 @@ use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::spec::EtcdSpec;
 
-/// Most members that a group may ever have had: sets of members are bits of a word.
+/// Maximum number of members over the etcd cluster's lifetime, including removed ones. Member sets are 64-bit masks.
 pub const MEMBERS_MAX: u32 = 64;
 
-/// What an etcd member tells the API server beside it.
+/// A notification from an etcd member to the API server on the same node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EtcdNotice {
-    /// A proposal was committed, or has failed for its client.
+    /// A write was committed, or failed from the client's point of view.
     Stored(RequestId, Outcome),
-    /// A proposal that had failed for its client (`Stored` with an error came before) is committed all the same.
+    /// A write that was already reported as failed (`Stored` with an error) has been committed after all.
     StoredLate(RequestId),
-    /// This member can (or can no longer) serve requests through a leader with a quorum.
+    /// This member became able (`true`) or unable (`false`) to serve requests through a leader that has quorum.
     Serves(MasterId, bool),
-    /// This member's process has stopped; connections to it are closed.
+    /// This member's process has stopped, and its client connections are closed.
     Stopped(MasterId),
 }
 
-/// Inside etcd. Members are numbered by master; a message carries the term it was sent in.
+/// An internal event of the etcd model. Members are identified by control-plane node index, and each message carries
+/// the Raft term in which it was sent.
 #[allow(missing_docs, reason = "fields: a member, sender and receiver, the term; alarms and starts count up")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EtcdEvent {
-    /// A member's patience ends.
+    /// A member's election timeout expires.
     Campaign { member: u8, alarm: u32 },
-    /// A candidate's own vote is on its disk.
+    /// A candidate's vote for itself has been persisted to disk.
     Voted { member: u8, term: u32 },
-    /// A request for a vote arrives.
+    /// A vote or pre-vote request arrives at member `to`.
     Asked { from: u8, to: u8, ask: Ask, term: u32 },
-    /// A voter's answer is on its disk.
+    /// Voter `from` has persisted its term and vote, and can now send its response.
     Saved { from: u8, to: u8, ask: Ask, term: u32, granted: bool, start: u32 },
-    /// A vote, or its refusal, arrives.
+    /// A vote or pre-vote response arrives at candidate `to`.
     Answered { from: u8, to: u8, ask: Ask, term: u32, granted: bool },
-    /// Word of a newer term arrives.
+    /// Member `to` receives a response that carries a newer Raft term.
     Higher { to: u8, term: u32 },
-    /// A leader's first message arrives at a member.
+    /// The leader's first message on a new replication stream arrives at member `to`.
     Probed { from: u8, to: u8, term: u32 },
-    /// The entries that a follower lacked have arrived.
+    /// Follower `to` has received the log entries that it was missing.
     Joined { from: u8, to: u8, term: u32 },
-    /// A majority has the leader's next entry on disk, and the leader knows.
+    /// The leader learns that a quorum has persisted its next uncommitted entry.
     Committed { member: u8, alarm: u32 },
-    /// A leader looks whether a majority has answered lately.
+    /// The leader checks whether a quorum has responded recently (Raft's CheckQuorum).
     Check { member: u8, alarm: u32 },
-    /// A request has waited as long as it may.
+    /// A write reaches etcd's request timeout.
     Expired { request: RequestId },
-    /// A started member shortens its first election time-out.
+    /// A newly started member fast-forwards its election timer to shorten its first election timeout.
     Advance { member: u8, start: u32 },
-    /// A stopping member cuts its clients' last streams.
+    /// A terminating member stops waiting for its clients and closes their remaining streams.
     Drained { member: u8, start: u32 },
-    /// The order to campaign at once arrives.
+    /// A leadership transfer message arrives, telling member `to` to start an election immediately.
     HandOver { to: u8, term: u32 },
-    /// A stopping leader looks whether its successor leads.
+    /// A terminating leader polls whether its leadership transfer has completed.
     Leaving { member: u8, start: u32, polls: u8 },
-    /// A stopping member's process ends.
+    /// A terminating member's process exits.
     Exit { member: u8, start: u32 },
-    /// A member that was removed from the group ends.
+    /// The process of a member that was removed from the cluster exits.
     Expelled { member: u8, start: u32 },
-    /// A hand-over that an operator asked for is given up.
+    /// A leadership transfer that an operator requested times out.
     TransferLate { member: u8, term: u32 },
-    /// Eager mode: a member's clock ticks.
+    /// A member's Raft clock ticks. Scheduled only in the eager test mode.
     Tick { member: u8, start: u32 },
-    /// Eager mode: a heartbeat arrives.
+    /// A heartbeat arrives at a follower. Scheduled only in the eager test mode.
     Beat { from: u8, to: u8, term: u32, tick: u64 },
-    /// Eager mode: its answer arrives.
+    /// A heartbeat response arrives at the leader. Scheduled only in the eager test mode.
     BeatAnswered { from: u8, to: u8, term: u32 },
-    /// Eager mode: an entry arrives at a follower.
+    /// A log entry arrives at a follower. Scheduled only in the eager test mode.
     Appended { from: u8, to: u8, term: u32, index: u64 },
-    /// Eager mode: an acknowledgement arrives; a leader's own when it is on its disk.
+    /// The leader receives an entry's acknowledgement or, if `from == to`, has persisted its own copy. Scheduled only
+    /// in the eager test mode.
     Acked { from: u8, to: u8, term: u32, index: u64 },
 }
 
-/// The members and their logs.
+/// The simulated etcd cluster: its members, their Raft logs and the pending writes.
 #[derive(Clone, Debug)]
 pub struct Etcd {
     settings: Settings,
     members: Vec<Member>,
     waiting: Vec<Waiting>,
-    /// Room for the writes that one commit stores, kept between them.
+    /// Reusable buffer for the writes that one commit completes. Empty between commits.
     stored: Vec<(Index, Term, RequestId, bool)>,
-    /// The same for how far each member has acknowledged.
+    /// Reusable buffer for the highest log index that each member has acknowledged.
     matched: Vec<Index>,
     history: History,
     shown: Shown,
-    /// Configurations of the group, each with the entry that made it so, as far as committed.
+    /// Every committed membership configuration, oldest first, with the index of the log entry that introduced it.
     configs: Vec<(Index, Config)>,
-    /// The next one, on its way through the log.
+    /// The membership change that has been proposed but not yet committed, if any.
     changing: Option<Changing>,
     cluster_version: ClusterVersion,
-    /// Members without a connection to any other, as bits: their campaigns reach nobody and are not events.
+    /// Bit mask of the voters that cannot reach any other voter. Their campaigns reach no peer, so they are computed on
+    /// demand instead of being scheduled as events.
     alone: Set,
-    /// Pairs of members that do not reach each other.
+    /// Pairs of members between which the network path is cut.
     cuts: Vec<(u8, u8)>,
-    /// All members' data is gone.
+    /// Whether all members have lost their data. No member can start until a snapshot is restored.
     lost: bool,
     eager: bool,
     now: Time,
 }
 
-/// What others were last told.
+/// The etcd status last reported to the rest of the simulation, kept to detect changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Shown {
     serving: Set,
@@ -154,13 +161,13 @@ struct Shown {
 }
 
 impl Etcd {
-    /// A group of `members` voters (1 to [`MEMBERS_MAX`]) in steady state, with a leader that the seed chooses.
+    /// Creates a healthy cluster of `members` voters (1 to [`MEMBERS_MAX`]) with a randomly chosen leader.
     pub fn new(spec: &EtcdSpec, members: u32, ctx: &mut Ctx<'_>) -> Etcd {
         Etcd::build(spec, members, false, ctx)
     }
 
-    /// The same group with every tick, heartbeat, append and acknowledgement as an event. Slow; for tests, which hold
-    /// it against [`Etcd::new`].
+    /// Creates a cluster in eager mode, which schedules every tick, heartbeat, append and acknowledgement as an event.
+    /// This is slow; tests use it as a reference for [`Etcd::new`].
     pub fn with_eager(spec: &EtcdSpec, members: u32, ctx: &mut Ctx<'_>) -> Etcd {
         Etcd::build(spec, members, true, ctx)
     }
@@ -204,7 +211,7 @@ impl Etcd {
         etcd
     }
 
-    /// Makes a member the leader that the group has had for a while.
+    /// Makes `leader` the established leader at the start of a run, with every follower up to date.
     fn crown(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
         let rounds = u64::from(self.settings.election);
         let mut leading = LeaderState::new(ctx.now, 1, self.members.len());
@@ -221,7 +228,7 @@ impl Etcd {
         self.members[leader].leading = Some(leading);
     }
 
-    /// One of its own events.
+    /// Handles one internal etcd event.
     pub fn step(&mut self, event: EtcdEvent, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         match event {
@@ -267,20 +274,20 @@ impl Etcd {
         self.announce(ctx);
     }
 
-    /// A write reaches this member. `EtcdNotice::Stored` tells how it ends, sooner or later, exactly once; where it fails
-    /// for its client and is committed all the same, `EtcdNotice::StoredLate` follows. An id may be used again only when
-    /// neither can come any more.
+    /// Submits a write to `member`. Exactly one `EtcdNotice::Stored` eventually reports the outcome. If the write is
+    /// reported as failed but is committed later, `EtcdNotice::StoredLate` follows. `request` may be reused only once
+    /// neither notice can still arrive.
     pub fn propose(&mut self, member: MasterId, request: RequestId, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         self.accept(member.0 as usize, request, ctx);
-        // No more has changed for others unless members that stand alone were brought up to now.
+        // A proposal changes the reported status only if `settle` replayed the campaigns of isolated members.
         if self.alone != 0 {
             self.announce(ctx);
         }
     }
 
-    /// Whether a commit changes nothing that others see but itself: every member runs and serves, or has
-    /// ended, no change of the group is under way, and nobody waits for the last request.
+    /// Returns whether a commit cannot change the reported cluster status: every member is either serving or stopped,
+    /// none is isolated, and no membership change is pending.
     fn is_steady(&self) -> bool {
         let serves = |(member, me): (usize, &Member)| match me.process {
             Process::Up => self.shown.serving & (1 << member) != 0,
@@ -290,7 +297,7 @@ impl Etcd {
         self.changing.is_none() && self.alone == 0 && self.members.iter().enumerate().all(serves)
     }
 
-    /// The member's process gets a signal. A machine that loses power is a link cut and a SIGKILL.
+    /// Sends a signal to the member's process. A power loss is modelled as a link failure plus SIGKILL.
     pub fn signal(&mut self, member: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         self.let_go(member);
@@ -301,27 +308,27 @@ impl Etcd {
         self.announce(ctx);
     }
 
-    /// The member's process starts, with the data it had. One that still runs is killed first.
+    /// Starts the member's process with its existing data. If the process is still running, it is killed first.
     pub fn start(&mut self, member: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         self.begin(member.0 as usize, version, ctx);
         self.announce(ctx);
     }
 
-    /// The member's host has become reachable or unreachable for the other members (link, power).
+    /// Sets whether the other members can reach this member's node, for example after a link or power failure.
     pub fn linked(&mut self, member: MasterId, linked: bool, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         self.link(member.0 as usize, linked, ctx);
         self.announce(ctx);
     }
 
-    /// Time of a write to a member's disk.
+    /// Samples the fsync latency of a write on the member's disk, including any injected slow-disk fault.
     fn fsync(&self, ctx: &Ctx<'_>, member: usize, disk: delays::Disk, ordinal: u64) -> Span {
         self.settings.fsync(ctx, member, disk, ordinal).max(self.members[member].stall)
     }
 
-    /// An API server has come to this member with its watches, or has gone. Without one, and with no request under way,
-    /// a member that got SIGTERM has nobody to wait for.
+    /// Sets whether an API server has watches open on this member. After SIGTERM, a member with no watches and no
+    /// in-flight requests does not wait for clients.
     pub fn watched(&mut self, member: MasterId, watched: bool, ctx: &mut Ctx<'_>) {
         let Some(me) = self.members.get_mut(member.0 as usize).filter(|me| me.watched != watched) else { return };
         me.watched = watched;
@@ -329,12 +336,12 @@ impl Etcd {
         self.announce(ctx);
     }
 
-    /// Whether a request to this member would be served now, through a leader with a quorum.
+    /// Returns whether this member can currently serve requests through a leader that has quorum.
     pub fn serves(&self, member: MasterId) -> bool {
         (self.serving_now())(member)
     }
 
-    /// The same for each of them.
+    /// Returns a predicate that tells whether a member can serve requests, as of this call.
     pub(crate) fn serving_now(&self) -> impl Fn(MasterId) -> bool + use<> {
         let serving = self.shown.serving;
         debug_assert_eq!(
@@ -345,17 +352,17 @@ impl Etcd {
         move |member| member.0 < Set::BITS && serving & (1 << member.0) != 0
     }
 
-    /// Whether the member's process runs.
+    /// Returns whether the member's process is running.
     pub fn is_running(&self, member: MasterId) -> bool {
         self.members.get(member.0 as usize).is_some_and(Member::runs)
     }
 
-    /// The leader that a majority can reach, and its term.
+    /// Returns the leader that a quorum can reach, and its Raft term.
     pub fn leader(&self) -> Option<(MasterId, u64)> {
         self.shown.leader.map(|(member, term)| (MasterId(u32::from(member)), u64::from(term)))
     }
 
-    /// Each member's term, and the last entry that has reached it.
+    /// Returns each member's Raft term and the index of the last log entry that it has received by `now`.
     pub fn logs(&self, now: Time) -> impl Iterator<Item = (u64, u64)> + '_ {
         self.members.iter().map(move |member| (member.hard.term.into(), member.log.arrived(now)))
     }
@@ -371,13 +378,13 @@ impl Etcd {
         one.runs() && other.runs() && (a == b || wired)
     }
 
-    /// Voters that this member reaches, itself included.
+    /// Returns the number of voters that this member can reach, including itself.
     fn reach(&self, member: usize) -> usize {
         let config = self.config(member);
         (0..self.members.len()).filter(|other| config.votes(*other) && self.connected(member, *other)).count()
     }
 
-    /// Voters that a leader keeps from campaigns, itself included.
+    /// Returns the number of voters that are accepting this leader's heartbeats, including the leader itself.
     fn heard(&self, leader: usize) -> usize {
         let config = self.config(leader);
         let Some(leading) = &self.members[leader].leading else { return 0 };
@@ -386,7 +393,7 @@ impl Etcd {
         hearing + usize::from(config.votes(leader))
     }
 
-    /// Members that would serve a request, as bits.
+    /// Returns the bit mask of the members that can currently serve requests.
     fn serving(&self) -> Set {
         let all = || 0..self.members.len();
         all().filter(|leader| self.carries(*leader)).fold(0, |set, leader| {
@@ -416,13 +423,14 @@ impl Etcd {
         (hears && self.members[lead].hard.term == self.members[member].hard.term).then_some(lead)
     }
 
-    /// The leader with the newest term whom a majority can reach.
+    /// Returns the leader with the highest term among those that can reach a quorum, and that term.
     fn effective_leader(&self) -> Option<(u8, Term)> {
         let leaders = (0..self.members.len()).filter(|m| self.members[*m].leads() && self.reach(*m) >= self.quorum(*m));
         leaders.map(|m| (m as u8, self.members[m].hard.term)).max_by_key(|(_, term)| *term)
     }
 
-    /// Tells of what has changed for others.
+    /// Reports changes of leader, quorum and serving members to the rest of the simulation. Also ends shutdown waits
+    /// that have no clients left.
     fn announce(&mut self, ctx: &mut Ctx<'_>) {
         self.now = ctx.now;
         self.end_drains(ctx);

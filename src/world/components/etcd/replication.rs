@@ -1,7 +1,7 @@
-//! The log from leader to followers, and commits. Source: etcd `raft/raft.go`: `bcastAppend`, `maybeCommit`.
+//! Raft log replication and commits. Source: etcd `raft/raft.go`: `bcastAppend`, `maybeCommit`.
 //!
-//! Arrival, fsync and acknowledgement of each entry are drawn when it is sent, so the moment of its commit is known at
-//! once: a write in steady state is one event.
+//! Each entry's network, fsync and acknowledgement delays are sampled when it is sent, so its commit time is known
+//! immediately. A write in steady state therefore costs a single event.
 
 use std::cmp::Reverse;
 
@@ -15,7 +15,8 @@ use crate::base::{Span, Time};
 use crate::world::messages::effects::Ctx;
 
 impl Etcd {
-    /// A leader's first message arrives.
+    /// Handles the leader's first message to member `to`, which either becomes its follower and starts catching up, or
+    /// replies with a newer term.
     pub(super) fn probed(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let leader = &self.members[from];
         let probing = leader.leading.as_ref().is_some_and(|leading| leading.streams[to].flow == Flow::Probing);
@@ -45,8 +46,8 @@ impl Etcd {
         self.place_blocked(to, ctx);
     }
 
-    /// How long a follower takes to have what the leader has: nothing where its log fits, else a round trip to find
-    /// where they part, and the entries or a snapshot.
+    /// Returns how long follower `to` takes to catch up with the leader's log: zero if it is up to date, otherwise one
+    /// round trip to find where the logs diverge, plus the transfer of the missing entries or a snapshot.
     fn catch_up(&self, leader: usize, to: usize, ctx: &Ctx<'_>) -> Span {
         let (mine, theirs) = (&self.members[leader], &self.members[to]);
         let first = mine.leading.as_ref().map_or(0, |leading| leading.first);
@@ -62,7 +63,7 @@ impl Etcd {
         search + transfer
     }
 
-    /// The follower has what it lacked; from now on each entry goes to it at once.
+    /// Completes a follower's catch-up. From now on, the leader sends it each new entry immediately.
     pub(super) fn joined(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let follower = &self.members[to];
         let follows = follower.hard.term == term && follower.lead == Some(from as u8) && self.connected(from, to);
@@ -75,7 +76,7 @@ impl Etcd {
         let upto = source.arrived(ctx.now);
         let fsync = self.fsync(ctx, to, Disk::CatchUp, upto);
         let me = &mut self.members[to];
-        // Its new term must be on disk too before it answers.
+        // The follower must also persist its new term before it acknowledges.
         let saved = me.disk.last().map_or(ctx.now, |(_, durable)| *durable).max(ctx.now);
         let written = (ctx.now + fsync).max(me.log.durable_tail()).max(saved);
         me.log.adopt(&source, upto, ctx.now, written);
@@ -99,7 +100,7 @@ impl Etcd {
         self.arm_leader(from, ctx);
     }
 
-    /// What an entry takes to a member, onto its disk, and back.
+    /// Returns the three delays of replicating entry `index` to member `to`: delivery, fsync and acknowledgement.
     #[inline]
     fn delays(&mut self, leader: usize, to: usize, index: Index, ctx: &Ctx<'_>) -> [Span; 3] {
         let me = &mut self.members[to];
@@ -107,7 +108,7 @@ impl Etcd {
         [there, fsync.max(me.stall), back]
     }
 
-    /// Sends one entry to a follower that has all before it.
+    /// Sends one log entry to a follower that has been sent all earlier entries.
     fn send(&mut self, leader: usize, to: usize, index: Index, sent: Time, ctx: &mut Ctx<'_>) {
         let term = self.members[leader].hard.term;
         let [there, fsync, back] = self.delays(leader, to, index, ctx);
@@ -138,12 +139,14 @@ impl Etcd {
         }
     }
 
-    /// The leader's own copy of an entry counts from when it is on its disk.
+    /// In the eager test mode, schedules the leader's own acknowledgement of an entry for when the entry is on its
+    /// disk.
     pub(super) fn own_entry(&self, leader: usize, index: Index, durable: Time, ctx: &mut Ctx<'_>) {
         self.acked_at(leader, leader, self.members[leader].hard.term, index, durable, ctx);
     }
 
-    /// Writes a proposal of member `origin` to the leader's log and sends it to all followers. Returns its place.
+    /// Appends a proposal from member `origin` to the leader's log and sends it to every caught-up follower. Returns
+    /// the entry's index and term.
     pub(super) fn append(&mut self, leader: usize, origin: usize, ctx: &mut Ctx<'_>) -> (Index, Term) {
         let index = self.members[leader].log.last() + 1;
         let forward = self.settings.wire(ctx, origin, leader, Leg::Forward, index);
@@ -169,7 +172,7 @@ impl Etcd {
         (index, term)
     }
 
-    /// When a leader will know that a majority holds this entry, as things stand. An entry of an older term is
+    /// Returns when the leader will commit entry `index` if nothing changes. An entry from an older term is
     /// committed only together with one of the leader's own (Raft, section 5.4.2).
     pub(super) fn commit_time(&self, leader: usize, index: Index) -> Time {
         let Some(leading) = &self.members[leader].leading else { return Time::NEVER };
@@ -182,22 +185,23 @@ impl Etcd {
         config.by_majority(held_from).unwrap_or(Time::NEVER).max(self.own_disk(leader, index))
     }
 
-    /// Whether that is no later than this.
+    /// Returns whether the leader will commit entry `index` by `deadline` if nothing changes.
     pub(super) fn commits_by(&self, leader: usize, index: Index, deadline: Time) -> bool {
         let armed = self.members[leader].leading.as_ref().and_then(|leading| leading.next_commit);
         let at = armed.filter(|(next, _)| *next == index).map_or_else(|| self.commit_time(leader, index), |(_, at)| at);
         at <= deadline
     }
 
-    /// When a leader's own disk lets it take note of this entry's commit. A raft loop that waits for its disk hands no
-    /// commit on (etcd `server/etcdserver/raft.go`, `start`: `Save` stands between two `Ready`); with a disk that is not
-    /// slow the majority's answers come later than that.
+    /// Returns the earliest time at which the leader's own disk allows it to commit entry `index`. A Raft loop that is
+    /// blocked on its disk processes no commits (etcd `server/etcdserver/raft.go`, `start`: `Save` runs between two
+    /// `Ready` batches). Returns zero without a slow-disk fault, because the quorum's acknowledgements then arrive
+    /// later anyway.
     fn own_disk(&self, leader: usize, index: Index) -> Time {
         let me = &self.members[leader];
         if me.stall == Span::ZERO { Time::ZERO } else { me.log.durable_from(index) }
     }
 
-    /// Sets the alarm of a leader's next commit, unless it is set.
+    /// Schedules the event for the leader's next commit, unless one is already scheduled.
     pub(super) fn arm_commit(&mut self, leader: usize, ctx: &mut Ctx<'_>) {
         let me = &self.members[leader];
         let Some(leading) = &me.leading else { return };
@@ -216,7 +220,8 @@ impl Etcd {
         }
     }
 
-    /// The alarm of a commit.
+    /// Handles the leader's commit timer: commits the entries that a quorum has acknowledged and schedules the next
+    /// commit.
     pub(super) fn commit_due(&mut self, leader: usize, alarm: u32, ctx: &mut Ctx<'_>) {
         let Some(leading) = &mut self.members[leader].leading else { return };
         if leading.alarm != alarm {
@@ -234,7 +239,7 @@ impl Etcd {
         self.arm_commit(leader, ctx);
     }
 
-    /// Commits what a majority holds, by the index up to which each member has acknowledged.
+    /// Commits the entries that a quorum has acknowledged. `matched` holds each member's highest acknowledged index.
     pub(super) fn commit_matched(&mut self, leader: usize, matched: &[Index], ctx: &mut Ctx<'_>) {
         let config = self.config(leader);
         let me = &self.members[leader];
@@ -257,7 +262,7 @@ impl Etcd {
         self.store(leader, upto, ctx);
         if let Some(change) = change {
             self.changed(change, ctx);
-            // Another majority may hold more already.
+            // The membership change altered the quorum, and the new quorum may already have acknowledged later entries.
             self.commit_matched(leader, matched, ctx);
             self.arm_leader(leader, ctx);
         }
@@ -270,7 +275,8 @@ impl Etcd {
     }
 }
 
-/// Up to where a majority of voters has acknowledged, by the index of each member; one that has just been added has none.
+/// Returns the highest log index that a quorum of voters has acknowledged. A newly added member that is missing from
+/// `matched` counts as 0.
 fn agreed(config: Config, matched: &[Index]) -> Index {
     let held = config.by_majority(|member| Reverse(matched.get(member).copied().unwrap_or(0)));
     held.map_or(0, |Reverse(index)| index)

@@ -1,8 +1,8 @@
-//! The data of all members is lost, or replaced by that of a snapshot: a new group with the old members' places.
+//! Loss of all etcd data, and restore from a snapshot, which creates a new cluster on the same nodes.
 //!
-//! A restored member has a new id in a cluster of a new id, and a log of one entry. Source: etcd
-//! `etcdutl/snapshot/v3_snapshot.go`, `Restore`. Terms go on from where they were, so that a term still names one
-//! leader of a run; real ones begin at 1 again.
+//! A restored member has a new member ID, a new cluster ID and a log with one entry. Source: etcd
+//! `etcdutl/snapshot/v3_snapshot.go`, `Restore`. Real etcd restarts terms at 1; the model continues from the highest
+//! term so that each term has only one leader within a run.
 
 use super::Etcd;
 use super::invariants::History;
@@ -12,7 +12,7 @@ use super::membership::{ClusterVersion, Config};
 use crate::world::messages::effects::Ctx;
 
 impl Etcd {
-    /// Every member stops, and has nothing on its disk any more: none starts until all are restored.
+    /// Stops all members and marks their data as lost. No member can start until `restore` is called.
     pub fn lose(&mut self, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));
@@ -20,7 +20,7 @@ impl Etcd {
         self.announce(ctx);
     }
 
-    /// Every member gets the data of a snapshot, in a group of its own. Nobody runs yet.
+    /// Stops all members and replaces their data with a snapshot, forming a new cluster. Does not start any member.
     pub fn restore(&mut self, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         (0..self.members.len()).for_each(|member| self.kill(member, ctx));

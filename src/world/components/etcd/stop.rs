@@ -1,9 +1,9 @@
-//! Processes stop and start.
+//! Starting and stopping etcd member processes.
 //!
-//! The order on SIGTERM: clients' servers close first, which waits for requests under way and for open streams, so it
-//! takes the whole request time-out while an API server's watches are open; only then a leader hands over; then the
-//! process ends. Source: etcd `server/embed/etcd.go`, `Close` and `stopServers` (gRPC `GracefulStop` within the request
-//! time-out, etcd PR 8267); `server/etcdserver/server.go`, `TransferLeadership`, `adjustTicks`.
+//! On SIGTERM, etcd first closes its client servers, waiting for in-flight requests and open streams. While an API
+//! server has watches open, this takes the full request timeout. Only then does a leader transfer leadership, and
+//! finally the process exits. Source: etcd `server/embed/etcd.go`, `Close` and `stopServers` (gRPC `GracefulStop`
+//! within the request timeout, etcd PR 8267); `server/etcdserver/server.go`, `TransferLeadership`, `adjustTicks`.
 
 use super::delays::{ADVANCE_LIMIT, ADVANCE_POLL, HANDOVER_POLL, Leg, PEER_CLOSE, member_name};
 use super::leading::{Flow, Stream};
@@ -17,7 +17,7 @@ use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 
 impl Etcd {
-    /// SIGTERM.
+    /// Handles SIGTERM: the member stops accepting requests and starts waiting for its clients to disconnect.
     pub(super) fn terminate(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let drain = self.settings.drain();
         let Some(me) = self.members.get_mut(member).filter(|me| me.process == Process::Up) else { return };
@@ -26,7 +26,7 @@ impl Etcd {
         self.push(drain, EtcdEvent::Drained { member: member as u8, start }, ctx);
     }
 
-    /// Members that drain and have no client left need not wait any longer.
+    /// Continues the shutdown of each terminating member that has no watches or in-flight requests left.
     pub(super) fn end_drains(&mut self, ctx: &mut Ctx<'_>) {
         for member in 0..self.members.len() {
             let me = &self.members[member];
@@ -40,7 +40,8 @@ impl Etcd {
         self.members[member].process == Process::Leaving && self.members[member].starts == start
     }
 
-    /// The last streams of clients are cut. A leader hands over to the follower it has been connected to for longest.
+    /// Closes a terminating member's remaining client streams. A leader then transfers leadership to its
+    /// longest-connected follower.
     pub(super) fn drained(&mut self, member: usize, start: u32, ctx: &mut Ctx<'_>) {
         let me = &mut self.members[member];
         if me.process != Process::Draining || me.starts != start {
@@ -55,7 +56,8 @@ impl Etcd {
         self.push(event.0, event.1, ctx);
     }
 
-    /// Drops proposals from now on, and sends the order to campaign once the successor has the whole log.
+    /// Starts a leadership transfer to `wanted`, or by default to the longest-connected follower, and returns whether
+    /// it started. The leader drops new proposals, and tells the target to campaign once the target has the whole log.
     fn begin_transfer(&mut self, member: usize, wanted: Option<usize>, ctx: &mut Ctx<'_>) -> bool {
         let config = self.config(member);
         let me = &mut self.members[member];
@@ -75,8 +77,8 @@ impl Etcd {
         true
     }
 
-    /// A leaving leader looks whether its successor leads; a transfer that takes longer than an election time-out is
-    /// given up by Raft, and waiting for it after the request time-out.
+    /// Polls whether a terminating leader's leadership transfer has completed, and schedules the exit if so. Raft
+    /// aborts the transfer after one election timeout, and the process stops waiting after the request timeout.
     pub(super) fn leaving(&mut self, member: usize, start: u32, polls: u8, ctx: &mut Ctx<'_>) {
         if !self.is_leaving(member, start) {
             return;
@@ -97,8 +99,9 @@ impl Etcd {
         }
     }
 
-    /// An operator asks a leader to hand over: to this follower, or to the one it has been connected to for longest. Raft gives a
-    /// transfer up that takes longer than an election time-out. Source: etcd `raft/raft.go`, `abortLeaderTransfer`.
+    /// Transfers leadership on an operator's request, to `to` or by default to the longest-connected follower. Raft
+    /// aborts a transfer that takes longer than one election timeout. Source: etcd `raft/raft.go`,
+    /// `abortLeaderTransfer`.
     pub fn move_leader(&mut self, from: MasterId, to: Option<MasterId>, ctx: &mut Ctx<'_>) {
         self.settle(ctx);
         let member = from.0 as usize;
@@ -111,7 +114,7 @@ impl Etcd {
         self.announce(ctx);
     }
 
-    /// A transfer that an operator asked for has taken too long.
+    /// Aborts an operator-requested leadership transfer that has timed out.
     pub(super) fn transfer_late(&mut self, member: usize, term: u32) {
         let me = &mut self.members[member];
         if me.process == Process::Up
@@ -122,14 +125,14 @@ impl Etcd {
         }
     }
 
-    /// A stopping process ends.
+    /// Stops a terminating member's process at the end of its graceful shutdown.
     pub(super) fn exit(&mut self, member: usize, start: u32, ctx: &mut Ctx<'_>) {
         if self.is_leaving(member, start) {
             self.kill(member, ctx);
         }
     }
 
-    /// The process is gone at once. What its disk has survives.
+    /// Stops the member's process immediately. Only state that is already on disk survives.
     pub(super) fn kill(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         if self.members.get(member).is_none_or(|me| !me.runs()) {
             return;
@@ -146,7 +149,8 @@ impl Etcd {
         self.look_around(ctx);
     }
 
-    /// The process starts with the data it had, as a follower of nobody.
+    /// Starts the member's process with its existing data, as a follower with no known leader. The start fails if the
+    /// data is corrupt or the cluster does not admit the member.
     pub(super) fn begin(&mut self, member: usize, version: Version, ctx: &mut Ctx<'_>) {
         if member >= self.members.len() {
             return;
@@ -171,7 +175,8 @@ impl Etcd {
         me.heard = ctx.now;
         (me.version, me.published, me.since) = (version, true, ctx.now);
         me.advanced = single;
-        // A group of one does not wait for anybody: one tick less than an election time-out has passed for it.
+        // A single-member cluster has no peers to wait for, so its election timer is fast-forwarded by the election
+        // timeout minus one tick.
         me.credit = if single { settings.election - 1 } else { 0 };
         me.credited = ctx.now;
         me.elapsed = me.credit;
@@ -183,7 +188,8 @@ impl Etcd {
         self.tick_on(member, ctx);
     }
 
-    /// A member that has just started and has two active peers will shorten its first time-out at its next look.
+    /// Schedules the fast-forward of a newly started member's election timer for its next poll, once it has two active
+    /// peers.
     pub(super) fn arm_advance(&mut self, member: usize, ctx: &mut Ctx<'_>) {
         let reach = self.reach(member);
         let me = &mut self.members[member];
@@ -197,14 +203,15 @@ impl Etcd {
         self.push_at(look, event, ctx);
     }
 
-    /// The first time-out is shortened to at most two ticks more than chance adds to it.
+    /// Fast-forwards a newly started member's election timer, leaving at most two ticks plus the random part of the
+    /// timeout.
     pub(super) fn advance(&mut self, member: usize, start: u32, ctx: &mut Ctx<'_>) {
         let ticks = self.settings.election.saturating_sub(2);
         let me = &mut self.members[member];
         if me.starts != start || !me.runs() || me.leads() {
             return;
         }
-        // A member that hears its leader is reset by the next heartbeat anyway.
+        // If the member has a leader, the next heartbeat resets the timer and undoes this fast-forward.
         me.credit += ticks;
         me.credited = ctx.now;
         me.elapsed += ticks;

@@ -1,11 +1,13 @@
-//! The usual mode against eager mode, in which every tick, heartbeat, append and acknowledgement is an event.
+//! Compares the normal mode with eager mode, which schedules every tick, heartbeat, append and acknowledgement as an
+//! event.
 
 use proptest::prelude::*;
 
 use super::script::{Script, changing_script, script, setup};
 use super::*;
 
-/// All that others can see, in order of time and, within an instant, in a fixed order.
+/// Runs a script and returns all emitted notices and trace events, sorted by time and then by text, and the number of
+/// events processed.
 fn seen(setup: Setup, seed: u64, script: &Script) -> (Vec<(Time, String)>, u64) {
     let mut lab = setup.lab(seed);
     lab.play(script);
@@ -19,8 +21,8 @@ fn seen(setup: Setup, seed: u64, script: &Script) -> (Vec<(Time, String)>, u64) 
 proptest! {
     #![proptest_config(ProptestConfig { cases: cases(300), failure_persistence: None, ..ProptestConfig::default() })]
 
-    // Exactly equal, to the nanosecond: leaders and terms, losses and returns of service, which requests were stored,
-    // late or not, and how and when each of the others failed.
+    // Both modes must agree to the nanosecond on leaders and terms, on when members stop and resume serving, and on the
+    // outcome of every write.
     #[test]
     fn what_is_not_an_event_happens_all_the_same((setup, seed) in setup(), script in script(40)) {
         agree(setup, seed, &script)?;

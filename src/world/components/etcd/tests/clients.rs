@@ -1,7 +1,8 @@
 use super::*;
 use crate::world::components::etcd::EtcdNotice;
 
-/// A group of three whose leader is killed at 2 s; the survivors, and when the next leader served.
+/// Creates a three-member cluster and kills its leader at 2 s. Returns the harness, the time of the kill and the
+/// surviving members.
 fn killed(version: Version, seed: u64) -> (Lab, Time, Vec<MasterId>) {
     let mut lab = Setup::of(3, version).lab(seed);
     lab.run(at_ms(2_000));
@@ -11,8 +12,8 @@ fn killed(version: Version, seed: u64) -> (Lab, Time, Vec<MasterId>) {
     (lab, at_ms(2_000), survivors)
 }
 
-// Measured on a 3.4.23 cluster: every put sent to a survivor before it knew of the loss failed after 7.0 s.
-// etcd v3_server.go: a forwarded proposal is not sent again; ReqTimeout is 7 s.
+// Measured on etcd 3.4.23: every put sent to a surviving member before it noticed the leader's loss failed after 7.0 s.
+// etcd v3_server.go: a forwarded proposal is not retried, and ReqTimeout is 7 s.
 #[test]
 fn a_write_sent_on_to_a_dead_leader_fails_after_7_s() {
     let (mut lab, at, survivors) = killed(PRE_VOTE, 1);
@@ -23,7 +24,7 @@ fn a_write_sent_on_to_a_dead_leader_fails_after_7_s() {
     assert!(!lab.stored_late(1), "no log ever held it");
 }
 
-// etcd raft/node.go: with no leader known, proposals wait in their member.
+// etcd raft/node.go: while no leader is known, proposals wait at the member that received them.
 #[test]
 fn a_write_at_a_member_that_knows_of_no_leader_waits_for_the_next_one() {
     for seed in 0..20 {
@@ -48,7 +49,7 @@ fn clients_of_the_dead_leader_are_cut_at_once_and_what_reached_a_follower_is_sto
     lab.run(at_ms(2_000));
     let leader = lab.leader();
     lab.propose(leader, 1);
-    // On the wire to both followers after 0.5 ms, committed after 3 ms.
+    // After 1 ms, the entry has reached both followers (0.5 ms) but is not yet committed (the fsync takes 3 ms).
     lab.run_for(Span::millis(1));
     lab.propose(leader, 2);
     lab.signal(leader, Signal::Kill);

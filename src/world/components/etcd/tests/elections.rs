@@ -1,11 +1,11 @@
 use super::*;
 
-/// Seconds from SIGKILL of the leader to the next election won, sorted, over `seeds` seeds.
+/// Returns the sorted times, in seconds, from killing the leader until a new one is elected, for `seeds` seeds.
 fn gaps(setup: Setup, seeds: u64) -> Vec<f64> {
     let mut gaps: Vec<f64> = (0..seeds)
         .map(|seed| {
             let mut lab = setup.lab(seed);
-            // Some moment that has nothing to do with anybody's ticks.
+            // Kill the leader at a pseudo-random time that is unrelated to any member's tick phase.
             lab.run(Time::from_nanos(3_000_000_000 + seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) % 1_000_000_000));
             let killed = lab.fake.now;
             lab.signal(lab.leader(), Signal::Kill);
@@ -25,8 +25,8 @@ fn assert_gaps(setup: Setup, [mean, p50, p90, p99]: [f64; 4]) {
     assert!(near, "mean, p50, p90, p99 are {ours:.2?}, expected {:.2?}", [mean, p50, p90, p99]);
 }
 
-// Expected values: a tick-by-tick simulation of etcd's raft.go (tickElection, Step, resetRandomizedElectionTimeout),
-// made independently of this model.
+// The expected values come from an independent tick-by-tick simulation of etcd's raft.go (tickElection, Step,
+// resetRandomizedElectionTimeout).
 #[test]
 fn three_members_with_pre_vote_elect_in_1_24_s_on_average() {
     assert_gaps(Setup::of(3, PRE_VOTE), [1.24, 1.20, 1.59, 1.82]);
@@ -52,8 +52,8 @@ fn five_members_elect_sooner_than_three() {
     assert_gaps(Setup::of(5, PRE_VOTE), [1.11, 1.07, 1.35, 1.60]);
 }
 
-// etcd raft.go, tickElection: at least ten ticks of 100 ms pass after the last heartbeat, which is a tick old at most; the
-// follower's own ticks take another one off.
+// etcd raft.go, tickElection: a follower waits at least ten 100 ms ticks after the last heartbeat. That heartbeat may
+// be one tick old, and the follower's own tick phase can remove one more, which leaves 0.8 s.
 #[test]
 fn no_follower_stands_within_0_8_s_of_its_leaders_death() {
     for (version, seed) in
@@ -68,7 +68,7 @@ fn no_follower_stands_within_0_8_s_of_its_leaders_death() {
     }
 }
 
-// etcd raft.go, tickHeartbeat and MsgCheckQuorum: every election time-out a leader looks for a majority.
+// etcd raft.go, tickHeartbeat and MsgCheckQuorum: the leader checks for a quorum once per election timeout.
 #[test]
 fn an_isolated_leader_steps_down_within_1_to_2_s_and_serves_nobody_meanwhile() {
     for seed in 0..200 {
@@ -85,7 +85,8 @@ fn an_isolated_leader_steps_down_within_1_to_2_s_and_serves_nobody_meanwhile() {
     }
 }
 
-// etcd raft.go, Step: votes in lease are ignored, but a message of an older term is answered with the newer one.
+// etcd raft.go, Step: members that recently heard from the leader ignore vote requests, but a message with an older
+// term is answered with the newer term.
 #[test]
 fn a_returning_member_disturbs_the_leader_without_pre_vote_and_not_with_it() {
     for (version, disturbs) in [(NO_PRE_VOTE, true), (PRE_VOTE, false)] {

@@ -8,7 +8,7 @@ use crate::world::components::etcd::{Ask, Broken};
 proptest! {
     #![proptest_config(ProptestConfig { cases: cases(300), failure_persistence: None, ..ProptestConfig::default() })]
 
-    // `Lab::collect` checks every law after every event.
+    // `Lab::collect` checks all Raft safety properties after every event.
     #[test]
     fn no_disturbance_breaks_a_law_and_a_mended_group_serves(
         (setup, seed) in setup(),
@@ -106,8 +106,9 @@ fn an_acknowledged_write_that_is_not_committed_is_found() {
     assert_eq!(lab.etcd.check(), Err(Broken::AcknowledgedIsStored { index: 2 }));
 }
 
-// Raft, figure 2: a vote is persistent state. The voter dies as soon as its vote has reached the candidate, which dies
-// with it; the third member asks for the same term. Campaigns on a leader's order need not wait for leases to run out.
+// Raft, figure 2: a vote is persistent state. The voter and the candidate crash as soon as the vote is delivered, and
+// the third member then requests votes for the same term. The test uses leadership transfer campaigns because they do
+// not wait for the leader lease to expire.
 #[test]
 fn a_vote_outlives_a_crash() {
     for version in [PRE_VOTE, NO_PRE_VOTE] {

@@ -1,4 +1,5 @@
-//! Members come and go. Source of all refusals: etcd `server/etcdserver/server.go`, `api/membership/cluster.go`.
+//! Tests of etcd membership changes. Source of all rejection rules: etcd `server/etcdserver/server.go`,
+//! `api/membership/cluster.go`.
 
 use proptest::prelude::*;
 
@@ -6,7 +7,7 @@ use super::script::{changing_script, setup};
 use super::*;
 use crate::world::messages::membership::Membership;
 
-/// etcd as of Kubernetes 1.14, without learners.
+/// The etcd version of Kubernetes 1.14, which does not support learners.
 const NO_LEARNERS: Version = Version::new(3, 3, 10);
 
 fn lab(members: u32, version: Version) -> Lab {
@@ -15,7 +16,7 @@ fn lab(members: u32, version: Version) -> Lab {
     lab
 }
 
-/// Everybody's standing, in order.
+/// Returns each member's status (voter, learner or not in the cluster), by member index.
 fn standings(lab: &Lab) -> Vec<Option<Membership>> {
     (0..lab.etcd.members.len() as u32).map(|member| lab.etcd.standing(MasterId(member))).collect()
 }
@@ -45,7 +46,7 @@ fn a_learner_takes_no_part_in_majorities_until_it_is_promoted() {
     assert!(lab.facts.iter().any(|(_, fact)| matches!(fact, Fact::QuorumIs { up: 4, voters: 4 })));
 }
 
-// A follower whose copy of the change comes last hears of its commit before it has it, and is the one that is asked.
+// Covers a request sent to a follower that learned of the previous change's commit before it received the entry.
 #[test]
 fn a_learner_is_promoted_whichever_member_is_asked() {
     let network = Dist::Exponential { base: Span::micros(100), mean: Span::millis(5) };
@@ -93,7 +94,7 @@ fn only_one_learner_is_let_in_and_none_before_3_4() {
     assert_eq!(old.change(MemberChange::AddVoter(new), 2), Ok(()));
 }
 
-// The order of a replacement is: remove the dead member, then add.
+// To replace a failed member, it must be removed before the new one is added.
 #[test]
 fn a_voter_is_not_added_while_one_of_three_is_down_and_the_dead_one_may_be_removed() {
     let mut lab = lab(3, NO_LEARNERS);
@@ -127,7 +128,8 @@ fn a_peer_must_have_been_connected_for_five_seconds() {
     assert_eq!(lab.change(MemberChange::AddLearner(new), 2), Ok(()));
 }
 
-// A voter counts from its addition, and not from its first start: 3 of 4 make a majority, and 3 run.
+// A voter counts toward the cluster size as soon as it is added, even if it never starts. The quorum is then 3 of 4,
+// with exactly 3 running.
 #[test]
 fn an_added_voter_that_never_starts_leaves_no_member_to_spare() {
     let mut lab = lab(3, NO_LEARNERS);
@@ -180,7 +182,7 @@ fn a_leader_that_is_removed_leaves_an_election_behind_and_one_that_hands_over_fi
     assert_eq!(gap(true), None);
 }
 
-// etcd server.go, monitorVersions; api/membership/cluster.go, mustDetectDowngrade.
+// Source: etcd server.go, monitorVersions; api/membership/cluster.go, mustDetectDowngrade.
 #[test]
 fn the_clusters_version_rises_when_the_last_member_has_it_and_nobody_older_starts_then() {
     let mut lab = lab(3, NO_PRE_VOTE);
@@ -204,7 +206,7 @@ fn the_clusters_version_rises_when_the_last_member_has_it_and_nobody_older_start
     assert!(lab.etcd.is_running(down));
 }
 
-// etcd op-guide/recovery: a restored cluster is a new one, of the old members' places.
+// etcd op-guide/recovery: restoring a snapshot creates a new cluster on the old members' nodes.
 #[test]
 fn a_group_whose_data_is_lost_starts_only_from_a_snapshot_and_then_takes_writes() {
     let mut lab = lab(3, PRE_VOTE);
@@ -237,7 +239,7 @@ fn the_last_member_stays() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: cases(300), failure_persistence: None, ..ProptestConfig::default() })]
 
-    // `Lab::collect` checks every law after every event.
+    // `Lab::collect` checks all Raft safety properties after every event.
     #[test]
     fn no_change_of_the_group_breaks_a_law_and_a_mended_group_serves(
         (setup, seed) in setup(),
@@ -245,7 +247,7 @@ proptest! {
     ) {
         let mut lab = setup.lab(seed);
         lab.play(&script);
-        // A voter whose addition was committed only once the group was mended has yet to start.
+        // Start any voter whose addition was committed only after the cluster recovered.
         for member in 0..lab.etcd.members.len() as u32 {
             if lab.etcd.standing(MasterId(member)).is_some() && !lab.etcd.is_running(MasterId(member)) {
                 lab.start(MasterId(member));

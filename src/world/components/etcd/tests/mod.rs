@@ -1,4 +1,4 @@
-//! Claims about the group, each with the real source it comes from.
+//! Tests of the etcd model, with citations of the real behaviour that they check.
 
 mod agreement;
 mod clients;
@@ -21,24 +21,24 @@ use crate::world::messages::membership::{MemberChange, MemberRefusal};
 use crate::world::store::ApiError;
 use crate::world::testkit::{FakeCluster, small_spec};
 
-/// etcd as of Kubernetes 1.32, with pre-vote.
+/// The etcd version of Kubernetes 1.32, which enables pre-vote by default.
 const PRE_VOTE: Version = Version::new(3, 5, 16);
-/// etcd as of Kubernetes 1.20, without.
+/// The etcd version of Kubernetes 1.20, which disables pre-vote by default.
 const NO_PRE_VOTE: Version = Version::new(3, 4, 13);
 
-/// A group on a fake of its own, and what it said.
+/// Test harness: an etcd cluster in its own `FakeCluster`, with the notices and trace events that it has emitted.
 struct Lab {
     fake: FakeCluster,
     etcd: Etcd,
     version: Version,
     notices: Vec<(Time, Notice)>,
     facts: Vec<(Time, Fact)>,
-    /// Events stepped.
+    /// Number of etcd events processed so far.
     events: u64,
     trace: Option<Vec<(Time, EtcdEvent)>>,
 }
 
-/// What a lab is made of.
+/// The parameters from which a `Lab` test harness is built.
 #[derive(Clone, Copy, Debug)]
 struct Setup {
     members: u32,
@@ -80,7 +80,7 @@ impl Lab {
         let law = self.etcd.check();
         assert_eq!(law, Ok(()), "at {now}: {:#?}", self.etcd);
     }
-    /// Steps everything up to and including `at`.
+    /// Processes all events up to and including time `at`.
     fn run(&mut self, at: Time) {
         while self.fake.out.queue.next_time().is_some_and(|next| next <= at) {
             let Some(popped) = self.fake.out.queue.pop() else { break };
@@ -97,7 +97,7 @@ impl Lab {
         }
         self.fake.now = at;
     }
-    /// Whether an alarm has been set anew since.
+    /// Returns whether `event` belongs to a timer that has since been cancelled or rescheduled.
     fn is_stale(&self, event: EtcdEvent) -> bool {
         let member = |member: u8| &self.etcd.members[usize::from(member)];
         let leading = |of: u8| member(of).leading.as_ref().map(|leading| leading.alarm);
@@ -132,7 +132,7 @@ impl Lab {
         self.etcd.propose(member, RequestId(request), &mut self.fake.ctx());
         self.collect();
     }
-    /// A place for one member more.
+    /// Allocates a slot for a new etcd member.
     fn place(&mut self) -> MasterId {
         self.etcd.add_place(&mut self.fake.ctx()).expect("there is room")
     }
@@ -150,7 +150,7 @@ impl Lab {
     fn others(&self, than: MasterId) -> Vec<MasterId> {
         (0..self.etcd.members.len() as u32).map(MasterId).filter(|member| *member != than).collect()
     }
-    /// How and when a request ended.
+    /// Returns the completion time and outcome of a write, or `None` if it is still pending.
     fn result(&self, request: u32) -> Option<(Time, Result<(), ApiError>)> {
         let mut ends = self.notices.iter().filter_map(|(at, notice)| match notice {
             Notice::Etcd(EtcdNotice::Stored(id, result)) if *id == RequestId(request) => Some((*at, *result)),
@@ -163,7 +163,7 @@ impl Lab {
     fn stored_late(&self, request: u32) -> bool {
         self.notices.iter().any(|(_, notice)| *notice == Notice::Etcd(EtcdNotice::StoredLate(RequestId(request))))
     }
-    /// Elections won after `since`: when, by whom, in which term.
+    /// Returns the time, winner and term of each election won after `since`.
     fn elected(&self, since: Time) -> Vec<(Time, MasterId, u64)> {
         let leads = |(at, fact): &(Time, Fact)| match *fact {
             Fact::MemberLeads { member, term } if *at > since => Some((*at, member, term)),
@@ -171,7 +171,7 @@ impl Lab {
         };
         self.facts.iter().filter_map(leads).collect()
     }
-    /// When a member began or ceased to serve after `since`.
+    /// Returns the times from `since` on at which the member started (`true`) or stopped (`false`) serving.
     fn serving(&self, member: MasterId, since: Time) -> Vec<(Time, bool)> {
         let serves = |(at, notice): &(Time, Notice)| match *notice {
             Notice::Etcd(EtcdNotice::Serves(m, serves)) if m == member && *at >= since => Some((*at, serves)),
@@ -181,7 +181,7 @@ impl Lab {
     }
 }
 
-/// A moment, in milliseconds.
+/// Returns the time `ms` milliseconds after the start of the run.
 fn at_ms(ms: u64) -> Time {
     Time::ZERO + Span::millis(ms)
 }

@@ -1,10 +1,10 @@
-//! Random disturbances.
+//! Random sequences of faults, writes and membership changes for property tests.
 
 use proptest::prelude::*;
 
 use super::*;
 
-/// What happens to a member.
+/// An action that a test script applies to an etcd member.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Act {
     Kill,
@@ -13,7 +13,7 @@ pub(super) enum Act {
     Cut,
     Mend,
     Write,
-    /// A member more: a learner, or a voter at once.
+    /// Adds a new member, either as a learner or directly as a voter.
     Add {
         learner: bool,
     },
@@ -21,7 +21,7 @@ pub(super) enum Act {
     Remove,
 }
 
-/// A pause in nanoseconds, then an act on a member.
+/// A list of test steps, each consisting of a pause in nanoseconds, a member index and an action.
 pub(super) type Script = Vec<(u64, u32, Act)>;
 
 fn act() -> impl Strategy<Value = Act> {
@@ -44,13 +44,14 @@ fn changing_act() -> impl Strategy<Value = Act> {
     ]
 }
 
-/// The same with changes of the group between.
+/// Generates scripts of fewer than `length` steps that mix faults and writes with membership changes.
 pub(super) fn changing_script(length: usize) -> impl Strategy<Value = Script> {
     let pause = prop_oneof![2 => 1_u64..5_000_000, 2 => 1_u64..300_000_000, 3 => 1_u64..9_000_000_000];
     prop::collection::vec((pause, 0_u32..7, changing_act()), 1..length)
 }
 
-/// Up to `length` acts with pauses from below a network delay to beyond an election.
+/// Generates scripts of fewer than `length` faults and writes, with pauses that range from less than a network delay to
+/// more than an election timeout.
 pub(super) fn script(length: usize) -> impl Strategy<Value = Script> {
     let pause = prop_oneof![3 => 1_u64..5_000_000, 2 => 1_u64..300_000_000, 2 => 1_u64..4_000_000_000];
     prop::collection::vec((pause, 0_u32..7, act()), 1..length)
@@ -70,7 +71,7 @@ pub(super) fn setup() -> impl Strategy<Value = (Setup, u64)> {
 }
 
 impl Lab {
-    /// Plays a script, mends everything, and waits.
+    /// Runs a script, then reconnects and restarts all members and waits for the cluster to recover.
     pub(super) fn play(&mut self, script: &Script) {
         self.run(at_ms(1_000));
         for (number, (pause, member, act)) in script.iter().enumerate() {
@@ -98,7 +99,7 @@ impl Lab {
         }
         self.run_for(Span::secs(60));
     }
-    /// A member more, which then starts as any that is down does.
+    /// Proposes adding a new member. Its process is started later, like that of any stopped member.
     fn adds(&mut self, learner: bool, request: u32) {
         if self.etcd.members.len() < 8 {
             let place = self.place();
@@ -107,10 +108,10 @@ impl Lab {
         }
     }
     fn changes(&mut self, change: MemberChange, request: u32) {
-        // What is refused changes nothing.
+        // Ignore the result: a rejected membership change has no effect.
         let _ = self.change(change, request);
     }
-    /// Every request of a script has ended, once.
+    /// Asserts that every write in the script completed exactly once.
     pub(super) fn assert_all_ended(&self, script: &Script) {
         for (number, (_, _, act)) in script.iter().enumerate() {
             if matches!(act, Act::Write) {

@@ -5,7 +5,8 @@ fn after(lab: &Lab, since: Time, n: u64) -> bool {
     lab.fake.now.since(since) >= Span::secs(n)
 }
 
-// etcd server/embed/etcd.go, Close: clients first (7 s with open watches), then the hand-over.
+// etcd server/embed/etcd.go, Close: shutdown first waits for clients (7 s with open watches), then transfers
+// leadership.
 #[test]
 fn sigterm_of_the_leader_has_no_election_gap_but_seven_seconds_without_service_on_that_member() {
     for version in [PRE_VOTE, NO_PRE_VOTE] {
@@ -65,7 +66,7 @@ fn a_leaving_member_ends_when_the_api_server_that_watches_it_has_gone() {
     assert_ne!(lab.leader(), leader);
     lab.run_for(Span::secs(1));
     assert!(!lab.etcd.is_running(leader));
-    // The end of the seven seconds finds nothing more to do, also in the member's next life.
+    // The leftover 7 s shutdown timer must have no effect on the restarted process.
     lab.start(leader);
     lab.run_for(Span::secs(10));
     assert!(lab.etcd.serves(leader));
@@ -112,7 +113,7 @@ fn of_two_members_one_stop_breaks_the_quorum() {
     assert!(lab.etcd.serves(leader) && lab.etcd.serves(follower));
 }
 
-// etcd server.go, adjustTicks: a group of one advances its timer by all ticks but one.
+// etcd server.go, adjustTicks: a single-member cluster fast-forwards its election timer by all ticks but one.
 #[test]
 fn a_single_member_is_away_while_its_process_is_and_leads_within_1_1_s_of_its_start() {
     for seed in 0..50 {

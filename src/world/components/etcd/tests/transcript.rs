@@ -1,6 +1,6 @@
 use super::*;
 
-/// One line for an event.
+/// Formats an etcd event as one transcript line, with its time relative to `since`.
 fn line(since: Time, at: Time, event: &EtcdEvent) -> String {
     let text = match *event {
         EtcdEvent::Campaign { member, .. } => format!("{member} has waited long enough"),
@@ -33,13 +33,14 @@ fn transcript(version: Version, seed: u64) -> String {
     [head].into_iter().chain(lines).collect::<Vec<_>>().join("\n")
 }
 
-// The order of messages is that of etcd raft.go: campaign, Step, becomeLeader, maybeCommit.
+// The expected message order follows etcd raft.go: campaign, Step, becomeLeader, maybeCommit.
 #[test]
 fn an_election_with_pre_vote_reads_like_this() {
     insta::assert_snapshot!(transcript(PRE_VOTE, 0));
 }
 
-// etcd documentation, learning/design-learner: added, caught up, promoted; the old member removed, leader moved first.
+// Follows the etcd documentation, learning/design-learner: add a learner, let it catch up, promote it, transfer
+// leadership, and remove the old member.
 #[test]
 fn a_replacement_through_a_learner_reads_like_this() {
     let mut lab = Setup::of(3, PRE_VOTE).lab(0);
