@@ -1,9 +1,9 @@
-//! Leader election by a lease: which of the masters' processes acts, and when another takes over.
+//! Lease-based leader election for kube-controller-manager and kube-scheduler.
 //!
-//! Source: client-go `tools/leaderelection/leaderelection.go`. A follower notes when it *observes*, by its own clock,
-//! that the record has changed, and may take over at a poll one lease duration after that. A leader that cannot renew
-//! for the renew deadline ends its process. In steady state neither renewals nor polls are events: the one poll that
-//! matters follows from phases when renewals stop.
+//! Source: client-go `tools/leaderelection/leaderelection.go`. A standby records, by its own clock, when it *observes*
+//! a change of the Lease, and may take over at a poll one lease duration later. A leader that cannot renew within the
+//! renew deadline exits. In steady state, renewals and polls are not scheduled as events. When renewals stop, the poll
+//! at which each standby could take over is computed from its timer phase.
 
 mod polls;
 #[cfg(test)]
@@ -22,59 +22,61 @@ use crate::world::purpose::Purpose;
 use crate::world::store::{Change, Component, LeaseObject, Revision};
 use polls::{Found, Polls};
 
-/// First back-off of a process that keeps ending: 10 s, doubled each time.
-/// Source: kubelet `pkg/kubelet/kubelet.go` `backOffPeriod`; the first restart is immediate (`doBackOff`).
+/// Initial CrashLoopBackOff delay, which doubles with each further exit. Source: kubelet `pkg/kubelet/kubelet.go`
+/// `backOffPeriod`; the first restart is immediate (`doBackOff`).
 const CRASH_BACKOFF: Span = Span::secs(10);
-/// Longest back-off. Source: kubelet `MaxContainerBackOff`.
+/// Maximum CrashLoopBackOff delay. Source: kubelet `MaxContainerBackOff`.
 const CRASH_BACKOFF_MAX: Span = Span::secs(300);
-/// A process that ran this long starts its back-off over: twice the longest. Source: client-go `util/flowcontrol`.
+/// Time without an exit after which the CrashLoopBackOff delay resets: twice the maximum delay. Source: client-go
+/// `util/flowcontrol`.
 const CRASH_FORGIVEN: Span = Span::secs(600);
 
-/// The pace of a clock that neither gains nor loses, in percent of time.
+/// The speed of a clock without drift, as a percentage of real time.
 const EXACT: u32 = 100;
 
-/// Inside an election.
+/// An internal event of a Lease-based leader election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeaseEvent {
-    /// A follower polls the lease.
+    /// A standby candidate polls the Lease.
     Poll {
-        /// Its master.
+        /// The control-plane node on which the candidate runs.
         master: MasterId,
-        /// Only the newest alarm counts.
+        /// The timer generation. The event is ignored if the candidate's timer has since been reset.
         alarm: u32,
     },
-    /// A leader has not renewed for its deadline: its process ends.
+    /// The leader's renew deadline expires, so its process exits.
     Expires {
-        /// Its master.
+        /// The control-plane node on which the leader runs.
         master: MasterId,
-        /// Only the newest alarm counts.
+        /// The timer generation. The event is ignored if the leader's timer has since been reset.
         alarm: u32,
     },
-    /// The kubelet starts the ended process again.
+    /// The kubelet restarts a process that exited after missing its renew deadline.
     Returns {
-        /// Its master.
+        /// The control-plane node on which the process restarts.
         master: MasterId,
-        /// Only the newest alarm counts.
+        /// The timer generation. The event is ignored if the candidate's timer has since been reset.
         alarm: u32,
     },
 }
 
-/// What a step of an election means for the process behind it.
+/// A change of leadership that the elected component must act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Turn {
-    /// This master's process leads from now on.
+    /// The process on this control-plane node has become the leader.
     Leads(MasterId),
-    /// This master's process, which led, has ended.
+    /// The leader process on this control-plane node has exited.
     Yields(MasterId),
 }
 
-/// What a leader's renewals look like: ticks of `phase + k * retry`, but none within (`before`, `from`).
+/// A leader's Lease renewal schedule: renewals occur at `phase + k * retry`, except strictly between `before` and
+/// `from`.
 #[derive(Clone, Copy, Debug)]
 struct Term {
     phase: Time,
     from: Time,
     before: Time,
-    /// Renewals fail since after this last one.
+    /// The time of the last successful renewal, if renewals are currently failing.
     stopped: Option<Time>,
 }
 
@@ -85,7 +87,8 @@ impl Term {
     }
 }
 
-/// What a follower has observed: the record as of `record` and renewed at `renewal`, seen first at `at`.
+/// A standby's latest observation of the Lease: its revision (`record`), its renew time (`renewal`), and when the
+/// standby first saw that state (`at`).
 #[derive(Clone, Copy, Debug)]
 struct Seen {
     record: Revision,
@@ -93,14 +96,14 @@ struct Seen {
     at: Time,
 }
 
-/// One master's process.
+/// The process on one control-plane node that takes part in the leader election.
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
     name: Name,
     running: bool,
     incarnation: u32,
     version: Version,
-    /// Its writes are stored.
+    /// Whether the process's API writes can currently succeed.
     served: bool,
     served_since: Time,
     started: Option<Time>,
@@ -108,31 +111,32 @@ struct Candidate {
     seen: Option<Seen>,
     term: Option<Term>,
     acquiring: bool,
-    /// Times it ended itself in a row, and when last.
+    /// Number of consecutive exits caused by a missed renew deadline. Determines the restart back-off.
     exits: u32,
     last_exit: Time,
-    /// How fast its clock runs, in percent of time.
+    /// The speed of the process's clock, as a percentage of real time.
     pace: u32,
-    /// The poll by which it last was to see the record.
+    /// The most recently computed poll, cached to speed up the search for later ones.
     polled: Option<Found>,
 }
 
-/// The record as it stands in the store: since which revision, and its last renewal while nobody renews it.
+/// The election's view of the Lease: the revision at which it was acquired (`since`), the leader that is renewing it,
+/// and the last renew time (`renewed`) if none is.
 #[derive(Clone, Copy, Debug)]
 struct Record {
     since: Revision,
     renewing: Option<MasterId>,
     renewed: Time,
-    /// A release is on its way.
+    /// Whether the leader has sent a request to release the Lease.
     releasing: bool,
 }
 
 impl Candidate {
-    /// How long a span of its own clock lasts.
+    /// Converts a duration on this process's possibly drifting clock into real time.
     fn measures(&self, span: Span) -> Span {
         if self.pace == EXACT { span } else { span * u64::from(EXACT) / u64::from(self.pace) }
     }
-    /// Of this master's place; no process.
+    /// Creates the candidate for control-plane node `slot`, with its process not running.
     fn absent(component: Component, slot: usize) -> Candidate {
         let process = Name::new(match component {
             Component::ControllerManager => "kube-controller-manager",
@@ -158,33 +162,34 @@ impl Candidate {
     }
 }
 
-/// The election of one component's leader among the masters.
+/// The leader election of one control-plane component, with a candidate on each control-plane node.
 #[derive(Clone, Debug)]
 pub(crate) struct Election {
     component: Component,
     clients: Vec<ClientId>,
     candidates: IdVec<MasterId, Candidate>,
     record: Record,
-    /// Every poll is an event. For tests: outcomes must be the same.
+    /// Whether every poll is scheduled as an event. Tests set this to check that skipping polls does not change
+    /// results.
     eager: bool,
 }
 
 impl Election {
-    /// One candidate on each master, none running.
+    /// Creates an election with one stopped candidate for each API client in `clients`, one per control-plane node.
     pub(crate) fn new(component: Component, clients: Vec<ClientId>) -> Election {
         let candidates = (0..clients.len()).map(|slot| Candidate::absent(component, slot)).collect();
         let record = Record { since: Revision(0), renewing: None, renewed: Time::ZERO, releasing: false };
         Election { component, clients, candidates, record, eager: false }
     }
 
-    /// One candidate more, not running.
+    /// Adds a stopped candidate for a new control-plane node.
     pub(crate) fn add(&mut self, client: ClientId) {
         self.candidates.push(Candidate::absent(self.component, self.clients.len()));
         self.clients.push(client);
     }
 
-    /// The start of a run: all processes run for a long time already, as incarnation 0, and `leader` renews the lease
-    /// that the store has given it.
+    /// Sets up the steady state at the start of a run: all candidates are running as incarnation 0, and `leader` is
+    /// renewing the Lease, which it must already hold in the store.
     pub(crate) fn begin(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         for candidate in self.candidates.iter_mut() {
@@ -199,40 +204,40 @@ impl Election {
         self.arm_followers(ctx);
     }
 
-    /// This master's clock runs at another pace from now on, in percent of time, above 0; what it has begun to measure
-    /// it measures to the end.
+    /// Sets the speed of this node's clock as a percentage of real time (at least 1). Timers that are already scheduled
+    /// are not affected.
     pub(crate) fn set_pace(&mut self, master: MasterId, pace: u32) {
         self.candidates[master].pace = pace.max(1);
     }
 
-    /// The leader, if one acts.
+    /// Returns the control-plane node whose process is acting as leader, if any.
     pub(crate) fn leader(&self) -> Option<MasterId> {
         self.record.renewing.or_else(|| self.candidates.ids().find(|master| self.candidates[*master].term.is_some()))
     }
-    /// Whether this master's process leads.
+    /// Returns whether the process on this control-plane node is acting as leader.
     #[cfg(test)]
     pub(crate) fn leads(&self, master: MasterId) -> bool {
         self.candidates[master].term.is_some()
     }
-    /// Whether this master's process runs.
+    /// Returns whether the process on this control-plane node is running.
     pub(crate) fn is_running(&self, master: MasterId) -> bool {
         self.candidates[master].running
     }
-    /// How often this master's process has been started since the run began.
+    /// Returns how many times the process on this control-plane node has been started since the run began.
     pub(crate) fn incarnation(&self, master: MasterId) -> u32 {
         self.candidates[master].incarnation
     }
-    /// The process's version.
+    /// Returns the Kubernetes version of the process on this control-plane node.
     pub(crate) fn version(&self, master: MasterId) -> Version {
         self.candidates[master].version
     }
-    /// The process's name, its incarnation included.
+    /// Returns the stable name of this node's process, which differs for each restart.
     pub(crate) fn name(&self, master: MasterId) -> Name {
         let candidate = &self.candidates[master];
         candidate.name.part(u64::from(candidate.incarnation))
     }
 
-    /// The process starts; without effect on one that runs.
+    /// Starts the process on this control-plane node. Does nothing if it is already running.
     pub(crate) fn start(&mut self, master: MasterId, version: Version, ctx: &mut Ctx<'_>) {
         let candidate = &mut self.candidates[master];
         if candidate.running {
@@ -246,7 +251,8 @@ impl Election {
         self.arm(master, ctx.now, ctx);
     }
 
-    /// The process gets a signal. It stays down until [`Election::start`].
+    /// Stops the process with a signal; it stays down until [`Election::start`]. On SIGTERM, a leading kube-scheduler
+    /// releases the Lease if its version supports that.
     pub(crate) fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) -> Option<Turn> {
         let candidate = &mut self.candidates[master];
         candidate.alarm += 1;
@@ -265,7 +271,7 @@ impl Election {
         self.stop(master, ctx)
     }
 
-    /// The process's writes are stored again, or no longer.
+    /// Sets whether the process's API writes can succeed, and stops or resumes its Lease renewals or polls accordingly.
     pub(crate) fn served(&mut self, master: MasterId, served: bool, ctx: &mut Ctx<'_>) {
         if self.candidates[master].served == served {
             return;
@@ -284,7 +290,7 @@ impl Election {
         }
     }
 
-    /// One of its events.
+    /// Handles one election event and returns the resulting change of leadership, if any.
     pub(crate) fn step(&mut self, event: LeaseEvent, ctx: &mut Ctx<'_>) -> Option<Turn> {
         match event {
             LeaseEvent::Poll { master, alarm } if self.candidates[master].alarm == alarm => self.poll(master, ctx),
@@ -301,7 +307,7 @@ impl Election {
         }
     }
 
-    /// The API's answer to an attempt of the present incarnation to acquire the lease.
+    /// Handles the API server's response to the current process's attempt to acquire the Lease.
     pub(crate) fn answer(&mut self, master: MasterId, result: Outcome, ctx: &mut Ctx<'_>) -> Option<Turn> {
         let candidate = &mut self.candidates[master];
         if !candidate.acquiring {
@@ -337,7 +343,8 @@ impl Election {
         None
     }
 
-    /// An empty holder; a run whose world never wrote the first holder does not count as released.
+    /// Returns whether the Lease has been released. A Lease that has had no holder since the start of the run does not
+    /// count as released.
     fn is_released(&self, lease: LeaseObject, since: Revision) -> bool {
         lease.holder.is_none() && since != self.record.since
     }
@@ -377,7 +384,8 @@ impl Election {
         Some(Turn::Yields(master))
     }
 
-    /// The leader's next renewals fail. It tries again each retry period; the deadline counts from the first failure.
+    /// Marks the leader's renewals as failing and schedules its exit. The renew deadline starts at the first failed
+    /// attempt, one retry period after the last renewal.
     fn renewals_stop(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let asked = &ctx.spec.control_plane.controllers;
         let (retry, deadline) = (asked.retry_period, asked.renew_deadline);
@@ -399,7 +407,8 @@ impl Election {
         }
     }
 
-    /// Served again: the next try succeeds if it comes before the deadline and the lease is still its own.
+    /// Resumes a leader's renewals after an API outage, if its next attempt is before the renew deadline and it still
+    /// holds the Lease.
     fn renewals_resume(&mut self, master: MasterId, term: Term, ctx: &mut Ctx<'_>) {
         let asked = &ctx.spec.control_plane.controllers;
         let (retry, deadline) = (asked.retry_period, asked.renew_deadline);
@@ -441,15 +450,15 @@ impl Election {
         }
     }
 
-    /// Sets a follower's next poll that can matter, not before `from`. A leader, or one whose write is under way,
-    /// needs none, and none matters while the leader renews.
+    /// Schedules the first poll at or after `from` at which a standby could acquire the Lease. No poll is needed for a
+    /// leader, for a candidate that is already acquiring the Lease, or while the leader keeps renewing.
     fn arm(&mut self, master: MasterId, from: Time, ctx: &mut Ctx<'_>) {
         let candidate = &mut self.candidates[master];
         if candidate.term.is_some() || candidate.acquiring {
             return;
         }
         if !candidate.running {
-            // Its return is due under the alarm it has.
+            // Keep the timer generation unchanged, so that a scheduled restart is not cancelled.
             return;
         }
         candidate.alarm += 1;
@@ -472,7 +481,7 @@ impl Election {
         ctx.at(at, event(self.component, LeaseEvent::Poll { master, alarm: candidate.alarm }));
     }
 
-    /// When this follower first sees, or has seen, the record as it stands, if it stays served.
+    /// Returns the Lease's current state and when this standby first saw it, or will see it if the API stays available.
     fn observation(&mut self, master: MasterId, ctx: &Ctx<'_>) -> Seen {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let candidate = &self.candidates[master];
@@ -482,7 +491,7 @@ impl Election {
                 let term = self.candidates[leader].term;
                 term.map_or(self.record.renewed, |term| term.last_renewal(ctx.now, retry))
             }
-            // Acquired by a process that has not been heard of since.
+            // The Lease was written by a process whose acquisition this election has not handled yet.
             Some(_) | None if record != self.record.since => ctx.now,
             Some(_) | None => self.record.renewed,
         };
@@ -496,7 +505,7 @@ impl Election {
         }
     }
 
-    /// Keeps what a served follower has observed by now.
+    /// Records the Lease state that a running standby with API access has observed by now.
     fn observe(&mut self, master: MasterId, ctx: &Ctx<'_>) {
         let candidate = &self.candidates[master];
         if candidate.running && candidate.served && candidate.term.is_none() {
@@ -509,13 +518,13 @@ impl Election {
 }
 
 impl Candidate {
-    /// Its first poll at or after `from`.
+    /// Returns this candidate's first poll of the Lease at or after `from`.
     fn poll(&self, from: Time, ctx: &Ctx<'_>) -> Found {
         Polls { name: self.name.part(u64::from(self.incarnation)), first: self.started }.next(from, self.polled, ctx)
     }
 }
 
-/// CrashLoopBackOff before the next start of a process that had ended itself `before` times in a row.
+/// Returns the CrashLoopBackOff delay for restarting a process that had previously exited `before` times in a row.
 fn crash_backoff(before: u32) -> Span {
     match before {
         0 => Span::ZERO,
@@ -530,19 +539,19 @@ fn event(component: Component, event: LeaseEvent) -> Event {
     }
 }
 
-/// Bits of an answer's token: what was asked, by which incarnation, about which object.
+/// Bit offset of the request kind in a reply token. The lower bits hold the process incarnation and the object index.
 const KIND_SHIFT: u32 = 28;
 const INCARNATION_SHIFT: u32 = 23;
 const INCARNATION_MASK: u32 = 31;
 
-/// A token of an elected process's write: `kind` below 16 (0 is the election's own), the incarnation modulo 32, and an
-/// object's index below 8 million.
+/// Packs the reply token that matches an API response to a write by a leader-elected process. It holds `kind` (below
+/// 16; 0 is the election's own Lease write), the incarnation modulo 32, and an object index below 8 million.
 pub(crate) fn pack(kind: u32, incarnation: u32, index: usize) -> u32 {
     debug_assert!(index < 1 << INCARNATION_SHIFT, "too many Lease objects: the index does not fit in its bit field");
     kind << KIND_SHIFT | (incarnation & INCARNATION_MASK) << INCARNATION_SHIFT | index as u32
 }
 
-/// The parts of a token: kind, whether it is of this incarnation, index.
+/// Unpacks a reply token into the request kind, whether the request came from `incarnation`, and the object index.
 pub(crate) fn unpack(token: u32, incarnation: u32) -> (u32, bool, usize) {
     let same = token >> INCARNATION_SHIFT & INCARNATION_MASK == incarnation & INCARNATION_MASK;
     (token >> KIND_SHIFT, same, (token & ((1 << INCARNATION_SHIFT) - 1)) as usize)

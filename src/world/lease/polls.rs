@@ -1,40 +1,40 @@
-//! When a leader-election candidate polls: jittered gaps, found without replaying the past.
+//! Computes when a leader-election candidate polls the Lease, with jitter, without replaying all earlier polls.
 
 use crate::base::{Name, Span, Time};
 use crate::engine::Draw;
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
 
-/// A poll sequence starts anew, from a keyed residual, at every multiple of this: so the poll after any moment is
-/// found within one mark's worth of gaps. Our choice; the longer, the more gaps are replayed.
+/// The poll sequence restarts from a keyed random offset at every multiple of this interval, so finding a poll replays
+/// at most one interval. The value is our choice: a longer interval replays more polls.
 const MARK: Span = Span::mins(10);
 
-/// Jitter of a candidate's polls, in tenths of the retry period: `JitterFactor` 1.2.
-/// Source: client-go `tools/leaderelection/leaderelection.go`.
+/// Maximum jitter added to the poll interval, in tenths of the retry period (`JitterFactor` 1.2). Source: client-go
+/// `tools/leaderelection/leaderelection.go`.
 const JITTER_TENTHS: u64 = 12;
 
-/// The polls of one process.
+/// The Lease polling schedule of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Polls {
-    /// The process's lineage, its incarnation included.
+    /// The stable name that keys the process's random jitter. It differs for each restart.
     pub(super) name: Name,
-    /// Its first poll; `None` for a process that is older than the run.
+    /// The time of the first poll, or `None` if the process started before the run.
     pub(super) first: Option<Time>,
 }
 
-/// A poll that was found; a later one is found from there.
+/// A computed poll time, with the state needed to continue the search for later polls from there.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Found {
     pub(super) at: Time,
     of: Polls,
-    /// It is the first from this moment on.
+    /// The start time of the search. `at` is the first poll at or after this time.
     from: Time,
-    /// The gaps that follow it.
+    /// The random stream for the intervals between the following polls.
     gaps: Draw,
 }
 
 impl Polls {
-    /// The first poll at or after `from`.
+    /// Returns the first poll at or after `from`, continuing from the result `earlier` if possible.
     pub(super) fn next(self, from: Time, earlier: Option<Found>, ctx: &Ctx<'_>) -> Found {
         let retry = ctx.spec.control_plane.controllers.retry_period;
         let jitter = retry * JITTER_TENTHS / 10;
@@ -62,9 +62,9 @@ impl Polls {
     }
 }
 
-/// The time until the next poll for somebody who looks at a random moment: a part, uniform, of a gap that is as
-/// likely to be met as it is long. The gap is uniform on `[retry, retry + jitter]`, so its length-biased version has
-/// the distribution function (g^2 - a^2) / (b^2 - a^2), inverted here in whole numbers.
+/// Samples the time from a random instant until the next poll: a uniform fraction of a length-biased poll interval.
+/// Intervals are uniform on `[a, b] = [retry, retry + jitter]`, so the length-biased CDF is `(g^2 - a^2) / (b^2 -
+/// a^2)`, which is inverted here in integer arithmetic.
 fn residual(retry: Span, jitter: Span, draw: &mut Draw) -> Span {
     let (a, b) = (u128::from(retry.as_nanos()), u128::from((retry + jitter).as_nanos()));
     let share = u128::from(draw.bits() >> 32);

@@ -1,14 +1,14 @@
 use super::*;
 use crate::world::testkit::{FakeCluster, small_spec};
 
-/// An election on a fake whose API answers at once.
+/// Test harness: a leader election in a `FakeCluster` whose API server responds immediately.
 struct Play {
     fake: FakeCluster,
     election: Election,
 }
 
 impl Play {
-    /// `masters` processes, the last of them leading.
+    /// Creates an election among `masters` processes, with the last one as the leader.
     fn new(component: Component, masters: u32, version: Version, eager: bool, seed: u64) -> Play {
         let mut spec = small_spec();
         spec.control_plane.from = version;
@@ -34,7 +34,8 @@ impl Play {
         self.election.signal(master, signal, &mut self.fake.ctx());
         self.answer_requests();
     }
-    /// Plays up to `end`; returns when somebody began to lead, if anybody did.
+    /// Processes events until a candidate becomes leader, and returns it and the time. Returns `None` if none does by
+    /// `end`.
     fn until(&mut self, end: Time) -> Option<(MasterId, Time)> {
         while self.fake.out.queue.next_time().is_some_and(|at| at <= end) {
             let popped = self.fake.out.queue.pop().expect("one is pending");
@@ -72,7 +73,7 @@ const OLD: Version = Version::new(1, 20, 2);
 const NEW: Version = Version::new(1, 22, 0);
 const SEEDS: u64 = 4000;
 
-/// Seconds from the signal until the next leader, sorted.
+/// Returns the sorted failover times, in seconds, from signalling the leader until a standby takes over, for `n` seeds.
 fn takeovers(component: Component, standbys: u32, version: Version, eager: bool, signal: Signal, n: u64) -> Vec<f64> {
     let mut all: Vec<f64> = (0..n)
         .map(|seed| {
@@ -93,12 +94,12 @@ fn assert_close(all: &[f64], want: [f64; 4]) {
     let mean = all.iter().sum::<f64>() / all.len() as f64;
     let got = [mean, quantile(50), quantile(90), quantile(99)];
     for (got, want) in got.iter().zip(want) {
-        // The table's figures are rounded to a tenth of a second.
+        // The tolerance allows for the expected values being rounded to 0.1 s.
         assert!((got - want).abs() <= 0.05 * want + 0.05, "{got:.2} against {want}");
     }
 }
 
-/// Monte-Carlo over the rules of client-go `leaderelection.go`: mean, median, p90, p99.
+/// The expected mean, median, p90 and p99 come from a Monte Carlo simulation of client-go `leaderelection.go`.
 #[test]
 fn a_crashed_leader_is_followed_within_the_times_that_its_rules_give() {
     let one = takeovers(Component::ControllerManager, 1, OLD, false, Signal::Kill, SEEDS);
@@ -116,7 +117,7 @@ fn a_released_lease_is_taken_at_the_next_poll() {
     assert_close(&two, [1.1, 0.9, 2.2, 3.2]);
 }
 
-/// kubernetes PR 100305: only schedulers, and only from 1.22 on, release.
+/// Only kube-scheduler 1.22 and later releases its Lease on SIGTERM (kubernetes PR 100305).
 #[test]
 fn nobody_else_releases_at_sigterm() {
     for (component, version) in [(Component::Scheduler, OLD), (Component::ControllerManager, NEW)] {
@@ -125,7 +126,8 @@ fn nobody_else_releases_at_sigterm() {
     }
 }
 
-/// Five kills of the leader in a real cluster of three masters (Kubernetes in containers, three controller managers).
+/// The measured times come from killing the leading controller manager five times in a real, containerized cluster with
+/// three control-plane nodes.
 #[test]
 fn measured_failovers_lie_inside_the_simulated_range() {
     let two = takeovers(Component::ControllerManager, 2, OLD, false, Signal::Kill, SEEDS);
@@ -181,8 +183,8 @@ fn nothing_is_pending_while_the_leader_renews() {
     assert!(play.fake.out.queue.is_empty());
 }
 
-/// `leaderelection.go` renew: the deadline runs from the first try that fails, one retry period after the last
-/// renewal; the process then ends (`OnStoppedLeading` is fatal in kube-controller-manager).
+/// `leaderelection.go`, renew: the renew deadline starts at the first failed attempt, one retry period after the last
+/// renewal. When it expires, the process exits (`OnStoppedLeading` is fatal in kube-controller-manager).
 #[test]
 fn a_leader_that_cannot_renew_ends_before_anybody_may_take_over() {
     for seed in 0..300 {
@@ -197,8 +199,8 @@ fn a_leader_that_cannot_renew_ends_before_anybody_may_take_over() {
     }
 }
 
-/// A follower that saw the last renewal before the outage takes over at its first poll after it; one that did not sees
-/// a changed record then, and waits a whole lease.
+/// A standby that saw the last renewal before the outage takes over at its first poll afterwards. A standby that missed
+/// it sees a changed Lease and waits a full lease duration.
 #[test]
 fn after_an_outage_for_all_the_lease_is_taken_at_the_first_poll_or_a_lease_later() {
     let (mut soon, mut late) = (0, 0);
@@ -220,7 +222,7 @@ fn after_an_outage_for_all_the_lease_is_taken_at_the_first_poll_or_a_lease_later
     assert!(soon > 100 && late > 30, "{soon} {late}");
 }
 
-/// Identity is host name and a fresh UUID: a leader restarted in place waits like anyone else.
+/// The holder identity is the host name plus a new UUID, so a restarted leader must wait for its old Lease to expire.
 #[test]
 fn a_restarted_leader_waits_out_its_own_lease() {
     let mut play = Play::new(Component::ControllerManager, 1, OLD, false, 3);
@@ -231,7 +233,7 @@ fn a_restarted_leader_waits_out_its_own_lease() {
     assert!(at >= AT + Span::secs(15), "{at}");
 }
 
-/// kubelet: the first restart is immediate, then 10 s, doubled up to 300 s.
+/// The kubelet restarts a container immediately the first time, then backs off for 10 s, doubling up to 300 s.
 #[test]
 fn a_process_that_keeps_ending_comes_back_later_each_time() {
     let waits: Vec<u64> = (0..8).map(|n| crash_backoff(n).as_nanos() / 1_000_000_000).collect();
