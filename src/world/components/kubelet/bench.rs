@@ -1,4 +1,4 @@
-//! A bench for the kubelet's tests: one node, an API that stores at once, and an app that does as it is told.
+//! Test harness for the kubelet: one node, an API server that applies writes immediately, and a scripted workload.
 
 use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::base::{Name, Span, Time, Version};
@@ -14,7 +14,7 @@ use crate::world::testkit::{FakeCluster, small_spec};
 pub(super) const NODE: NodeId = NodeId(0);
 const APP: AppId = AppId(0);
 
-/// What the app's process will do.
+/// A scheduled action of the workload's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Act {
     Listen,
@@ -26,30 +26,30 @@ pub(super) struct Bench {
     pub(super) kubelets: Kubelets,
     client: ClientId,
     acts: Vec<(Time, PodId, Act)>,
-    /// Everything observers heard.
+    /// All trace events emitted so far, with their times.
     pub(super) facts: Vec<(Time, Fact)>,
-    /// Everything other components were told.
+    /// All notices that the kubelet has sent to other components, with their times.
     pub(super) notices: Vec<(Time, KubeletNotice)>,
-    /// Everything asked of the API.
+    /// All API writes that the kubelet has attempted, with their times.
     pub(super) writes: Vec<(Time, Change)>,
-    /// What the API answers instead of storing.
+    /// If set, the kubelet's API writes fail with this error.
     pub(super) failing: Option<ApiError>,
-    /// Whether the kubelet's watch delivers.
+    /// Whether the kubelet's watch delivers events.
     pub(super) watching: bool,
 }
 
 impl Bench {
-    /// A bench whose app and version are set by the caller; the kubelet has been running for long.
+    /// Creates a harness with a long-running kubelet of `version`. `app` customizes the workload.
     pub(super) fn new(version: Version, app: impl FnOnce(&mut AppSpec)) -> Bench {
         let mut bench = Bench::without_kubelet(version, app);
         bench.with_kubelet(version);
         bench
     }
-    /// The same, with a machine that has not booted.
+    /// Like `new`, but the machine has not booted yet.
     pub(super) fn without_kubelet(version: Version, app: impl FnOnce(&mut AppSpec)) -> Bench {
         let mut spec: Spec = small_spec();
         app(&mut spec.apps[APP]);
-        // A second app of the same manners, with an image of its own.
+        // Add a second workload with the same settings but a separate image.
         let mut other = spec.apps[APP].clone();
         other.name = "other".to_owned();
         spec.apps.push(other);
@@ -79,65 +79,65 @@ impl Bench {
         self.settle();
     }
 
-    /// The time now, in seconds.
+    /// The current simulated time, in seconds.
     pub(super) fn now(&self) -> f64 {
         self.fake.now.secs_f64()
     }
-    /// Somebody else writes to the API.
+    /// Applies an API write as if it came from another client, and lets the kubelet react.
     pub(super) fn api(&mut self, change: Change) {
         self.fake.store.apply(&change, self.fake.now).expect("the test's own writes are right");
         self.deliver();
         self.settle();
     }
-    /// A pod is made and bound to the node.
+    /// Creates a pod of the first workload and binds it to the node.
     pub(super) fn bind(&mut self) -> PodId {
         self.bind_of(AppId(0))
     }
-    /// The same, of the first or second app.
+    /// Creates a pod of workload `app` (0 or 1) and binds it to the node.
     pub(super) fn bind_of(&mut self, app: AppId) -> PodId {
         self.api(Change::CreatePod { set: SetId(app.0) });
         let pod = PodId((self.fake.store.pods().len() - 1) as u32);
         self.api(Change::Bind { pod, node: NODE });
         pod
     }
-    /// A pod is bound, and everything is quiet.
+    /// Creates and binds a pod, runs for 60 s, and asserts that the pod is Ready.
     pub(super) fn ready_pod(&mut self) -> PodId {
         let pod = self.bind();
         self.run_for(Span::secs(60));
         assert!(self.object(pod).ready, "the pod is ready");
         pod
     }
-    /// Asks for a pod's deletion.
+    /// Deletes the pod with its default grace period.
     pub(super) fn delete(&mut self, pod: PodId) {
         self.api(Change::DeletePod { pod, grace: None });
     }
-    /// The pod's object.
+    /// Returns the current Pod object.
     pub(super) fn object(&self, pod: PodId) -> PodObject {
         self.fake.store.pods().now(pod)
     }
-    /// Sets what the pod's address answers.
+    /// Sets how the pod responds to connections, including probes.
     pub(super) fn serve(&mut self, pod: PodId, serving: Serving) {
         self.fake.serving.set(pod, serving);
         self.kubelets.serving_changed(pod, &mut self.fake.ctx());
         self.settle();
     }
-    /// The container dies by itself.
+    /// Makes the pod's container exit on its own.
     pub(super) fn crash(&mut self, pod: PodId) {
         self.serve(pod, Serving::Refusing);
         self.kubelets.container_exited(pod, &mut self.fake.ctx());
         self.settle();
     }
-    /// Calls the kubelets.
+    /// Runs `call` on the kubelets, then processes the resulting notices and API writes.
     pub(super) fn call(&mut self, call: impl FnOnce(&mut Kubelets, &mut crate::world::messages::effects::Ctx<'_>)) {
         call(&mut self.kubelets, &mut self.fake.ctx());
         self.settle();
     }
-    /// When this fact was first told after `since`, in seconds.
+    /// Returns when the trace event `fact` was first emitted at or after `since`, in seconds.
     pub(super) fn time_of(&self, fact: Fact, since: f64) -> f64 {
         let found = self.facts.iter().find(|(at, told)| *told == fact && at.secs_f64() >= since);
         found.unwrap_or_else(|| panic!("{fact:?} was not told: {:?}", self.facts)).0.secs_f64()
     }
-    /// When the API heard that this pod is ready or not, each time it changed, in seconds.
+    /// Returns each readiness change that the kubelet reported for the pod, as (time in seconds, ready).
     pub(super) fn readiness(&self, pod: PodId) -> Vec<(f64, bool)> {
         let mut last = false;
         let posts = self.writes.iter().filter_map(|(at, change)| match change {
@@ -146,13 +146,13 @@ impl Bench {
         });
         posts.filter(|(_, ready)| std::mem::replace(&mut last, *ready) != *ready).collect()
     }
-    /// When the pod's object was removed, in seconds.
+    /// Returns when the kubelet first asked to remove the Pod object, in seconds.
     pub(super) fn removed(&self, pod: PodId) -> f64 {
         let removal = self.writes.iter().find(|(_, change)| *change == Change::RemovePod { pod });
         removal.expect("the object was removed").0.secs_f64()
     }
 
-    /// Runs for this long.
+    /// Advances the simulation by `span`.
     pub(super) fn run_for(&mut self, span: Span) {
         let end = self.fake.now + span;
         loop {
@@ -182,7 +182,7 @@ impl Bench {
             Act::Exit => self.crash(pod),
         }
     }
-    /// Hands on notices and writes until none is left.
+    /// Processes pending notices and API writes until none are left.
     fn settle(&mut self) {
         loop {
             let now = self.fake.now;
@@ -234,7 +234,7 @@ impl Bench {
             _ => {}
         }
     }
-    /// The watch delivers everything.
+    /// Delivers all pending watch events to the kubelet, if its watch is enabled.
     fn deliver(&mut self) {
         let (from, to) = (self.fake.watches.cursor(self.client), self.fake.store.revision());
         if self.watching && from < to {
@@ -242,7 +242,7 @@ impl Bench {
             self.kubelets.heard(NODE, from, to, &mut self.fake.ctx());
         }
     }
-    /// The watch is back, and everything is listed anew.
+    /// Re-enables the kubelet's watch and makes the kubelet relist.
     pub(super) fn relist(&mut self) {
         self.watching = true;
         let at = self.fake.store.revision();
@@ -252,7 +252,7 @@ impl Bench {
     }
 }
 
-/// A probe every `period` seconds, with these thresholds.
+/// Returns a probe that runs every `period` seconds with the given thresholds and a 1 s timeout.
 pub(super) fn probe(period: u64, successes: u32, failures: u32) -> Option<ProbeSpec> {
     Some(ProbeSpec {
         initial_delay: Span::ZERO,

@@ -1,4 +1,5 @@
-//! Anything that can happen to a kubelet, in any order: in the end its pods are as the API wants them, and it is quiet.
+//! Property tests that apply random sequences of pod operations and faults to a kubelet. Its pods must converge to the
+//! state in the API server, with no events left pending.
 
 use super::KubeletNotice;
 use super::bench::{Bench, NODE, probe};
@@ -79,14 +80,14 @@ fn strike(bench: &mut Bench, version: Version, blow: Blow) {
     }
 }
 
-/// Whether a worker waits for the runtime, or would still if its kubelet's process had not ended.
+/// Whether any pod worker on the node is in a stage that waits for the container runtime, even if the kubelet is down.
 fn waits_for_runtime(bench: &Bench) -> bool {
     let pods = &bench.kubelets.nodes[NODE].pods;
     let stage = |pod: &PodId| bench.kubelets.workers.get(*pod).map(|worker| worker.stage);
     pods.iter().filter_map(stage).any(|stage| matches!(stage, Stage::Sandbox | Stage::Starting | Stage::Removing))
 }
 
-/// The pod, if its process exists.
+/// Returns the id of pod `n` if its container is running.
 fn runs(bench: &Bench, n: usize) -> Option<PodId> {
     let pod = PodId(n as u32);
     bench.kubelets.workers.get(pod).filter(|worker| worker.alive).map(|_| pod)
@@ -137,8 +138,8 @@ proptest! {
         prop_assert!(bench.fake.pulses.is_beating(NODE));
     }
 
-    // Without a kubelet's process a worker stays in its stage, while the runtime ends what it was asked for: so the
-    // blows that stop one are left out of what is compared at each moment, not of the end.
+    // While the kubelet is down, a pod worker stays in its stage although the runtime completes its operation. The
+    // per-step check is therefore skipped after a restart or power loss; the final check still applies.
     #[test]
     fn a_runtime_is_at_work_while_a_worker_waits_for_it_and_idle_in_the_end_whatever_happens(
         blows in proptest::collection::vec((0_u64..3_000, blow()), 1..30),

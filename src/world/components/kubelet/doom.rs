@@ -1,4 +1,4 @@
-//! Containers that end by themselves: a bad image, a leak of memory.
+//! Injected container crash loops, such as those caused by a bad image or a memory leak.
 
 use super::faults::Doomed;
 use super::{KubeletEvent, KubeletNotice, Kubelets};
@@ -8,25 +8,25 @@ use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 
 impl Kubelets {
-    /// From now on these containers end so long after their start.
+    /// Makes the targeted containers that start from now on crash once they have run for `after`.
     pub fn doom(&mut self, whom: Doomed, after: Span) {
         self.spare(whom);
         self.doomed.push((whom, after));
     }
 
-    /// They live again.
+    /// Stops injecting crashes into the targeted containers.
     pub fn spare(&mut self, whom: Doomed) {
         self.doomed.retain(|(doomed, _)| *doomed != whom);
     }
 
-    /// How long a container of this pod lives; `None`: as long as it is let.
+    /// Returns how long the pod's container runs before an injected crash, or `None` if no crash fault targets it.
     fn lifetime(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<Span> {
         let app = ctx.store.pods().app(pod);
         let of = |(whom, _): &&(Doomed, Span)| *whom == Doomed::Pod(pod) || *whom == Doomed::App(app);
         self.doomed.iter().filter(of).map(|(_, after)| *after).min()
     }
 
-    /// A container has started.
+    /// Schedules the crash of a container that has just started, if a crash fault targets it.
     pub(super) fn starts_to_die(&self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         if let Some(after) = self.lifetime(pod, ctx) {
@@ -34,7 +34,7 @@ impl Kubelets {
         }
     }
 
-    /// Its time is over, unless it was mended meanwhile.
+    /// Crashes the container as scheduled, unless it has since stopped or restarted, or the fault was cleared.
     pub(super) fn container_dies(&self, pod: PodId, restarts: u16, ctx: &mut Ctx<'_>) {
         let is_it = |worker: super::Worker| worker.alive && worker.restarts == restarts;
         if self.workers.get(pod).is_some_and(is_it) && self.lifetime(pod, ctx).is_some() {

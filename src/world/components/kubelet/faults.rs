@@ -1,52 +1,53 @@
-//! What befalls kubelets and their containers short of a machine that goes dark.
+//! Injected faults that affect kubelets, containers or the image registry while the node stays up.
 
 use super::{KubeletNotice, Kubelets};
 use crate::base::Span;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::{Ctx, Notice};
 
-/// Whose containers do not live long.
+/// The containers that a crash fault targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doomed {
-    /// Those of all pods of an app.
+    /// The containers of all pods of a workload.
     App(AppId),
-    /// That of one pod.
+    /// The container of a single pod.
     Pod(PodId),
 }
 
-/// How the registry of images answers.
+/// State of the container image registry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Registry {
-    /// Each pull fails.
+    /// Every image pull fails.
     Down,
-    /// A pull takes so many times as long; 1 for one that is well.
+    /// Image pulls take this many times longer than normal; 1 means a healthy registry.
     Slower(u32),
 }
 
-/// What nature does to kubelets and containers.
+/// A fault, or a recovery from one, that affects kubelets, containers or the image registry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KubeletDisturbance {
-    /// The kubelet's process restarts; containers run on.
+    /// The kubelet process restarts. Containers keep running.
     Restart(NodeId),
-    /// A pod's sandbox process dies; its container runs on.
+    /// A pod's sandbox (pause) process dies. Its container keeps running until the kubelet notices.
     CrashSandbox(PodId),
-    /// Containers end by themselves for a time.
+    /// The targeted containers crash after each start, until `ContainersLive` clears the fault.
     ContainersEnd {
-        /// The app or the pod.
+        /// The workload or pod whose containers crash.
         whom: Doomed,
-        /// So long after their start.
+        /// How long each container runs before it crashes.
         after: Span,
-        /// Whether those that run now end now; otherwise only what starts meanwhile does.
+        /// Whether containers that are already running crash immediately. If false, only newly started containers
+        /// crash.
         at_once: bool,
     },
-    /// Containers that start from now on live.
+    /// Clears a crash fault, so the targeted containers stop crashing.
     ContainersLive(Doomed),
-    /// The registry of images answers so from now on.
+    /// The image registry changes to the given state.
     RegistryIs(Registry),
 }
 
 impl Kubelets {
-    /// Nature acts.
+    /// Applies an injected fault or recovery.
     pub fn befalls(&mut self, what: KubeletDisturbance, ctx: &mut Ctx<'_>) {
         match what {
             KubeletDisturbance::Restart(node) => self.restart(node, ctx),
@@ -59,7 +60,8 @@ impl Kubelets {
         }
     }
 
-    /// Containers end by themselves from now on, those that run now at once or not at all.
+    /// Makes the targeted containers crash `after` each future start. If `at_once` is set, also kills those running
+    /// now.
     pub fn containers_end(&mut self, whom: Doomed, after: Span, at_once: bool, ctx: &mut Ctx<'_>) {
         self.doom(whom, after);
         let pods = match whom {

@@ -1,4 +1,4 @@
-//! A kubelet's own life: its machine boots, it registers its node, it restarts, the machine goes.
+//! Lifecycle of the kubelet process: node boot, start, restart, upgrade, shutdown and power loss.
 
 use std::collections::VecDeque;
 
@@ -13,96 +13,99 @@ use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::spec::MachineSpec;
 
-/// Period of the PLEG's relist. Source: `pkg/kubelet/kubelet.go` plegRelistPeriod.
+/// Period of the PLEG relist. Source: `pkg/kubelet/kubelet.go` plegRelistPeriod.
 pub(super) const RELIST: Span = Span::secs(1);
-/// Period of the status manager's batch; a node's own status is computed as often.
+/// Period of the status manager's batch sync. The node status is computed at the same interval.
 /// Source: `pkg/kubelet/status/status_manager.go` syncPeriod; nodeStatusUpdateFrequency of the kubelet's configuration.
 pub(super) const STATUS_BATCH: Span = Span::secs(10);
-/// Period of the collection of dead containers and sandboxes. Source: `pkg/kubelet/kubelet.go` ContainerGCPeriod.
+/// Period of garbage collection for dead containers and sandboxes.
+/// Source: `pkg/kubelet/kubelet.go` ContainerGCPeriod.
 pub(super) const COLLECTION: Span = Span::secs(60);
-/// First and longest wait between two attempts to register a node; the wait doubles.
+/// Initial and maximum backoff between attempts to register a Node. The backoff doubles after each attempt.
 /// Source: `pkg/kubelet/kubelet_node_status.go` registerWithAPIServer.
 pub(super) const REGISTER_WAIT: (Span, Span) = (Span::millis(100), Span::secs(7));
 
-/// The kubelet's process.
+/// State of the kubelet process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Process {
-    /// Down: its machine is off, or going.
+    /// Not running: the process was stopped or failed to start, or the node is off or shutting down.
     Down,
-    /// Started, not acting yet.
+    /// Launched but still initializing.
     Starting,
-    /// Acts, but has heard of no pod since its start.
+    /// Active, but has not yet listed its pods from the API server.
     Acting,
-    /// Acts, and has its pods.
+    /// Active, and has listed its pods from the API server.
     Synced,
 }
 
-/// What keeps a kubelet from its work.
+/// An injected fault that prevents a node from becoming Ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KubeletFlaw {
-    /// Each start of its process fails; systemd tries again without end.
+    /// The kubelet fails on every start, and systemd retries forever.
     NeverStarts,
-    /// The API refuses it: it never registers its node.
+    /// The API server rejects the kubelet, so it never registers its Node.
     NeverRegisters,
-    /// Its node registers and stays NotReady: no container network.
+    /// The Node registers but stays NotReady because it has no container network.
     NeverReady,
 }
 
-/// One kubelet.
+/// The state of one node's kubelet.
 #[derive(Clone, Debug)]
 pub(super) struct Kubelet {
-    /// Lineage of its machine.
+    /// Stable identity of the machine, which keys its random samples.
     pub(super) name: Name,
-    /// Its API client.
+    /// The client that this kubelet uses to reach the API server.
     pub(super) client: ClientId,
     pool: Option<PoolId>,
     pub(super) version: Version,
-    /// Starts of its process so far.
+    /// Incremented whenever the kubelet process starts or ends, so that events of an earlier process are ignored.
     pub(super) incarnation: u32,
-    /// Counts the times at which its renewals have begun or ended.
+    /// Incremented whenever Lease renewals start or stop, so that stale `Renews` events are ignored.
     pub(super) renewals: u32,
     process: Process,
-    /// When the process began to act; `None`: long before the run.
+    /// When the kubelet process became active, or `None` if it was already running when the run began.
     since: Option<Time>,
-    /// Whether its writes are stored. Taken to be so until told otherwise: a write that fails is tried again anyway.
+    /// Whether the kubelet's API writes currently succeed. Assumed true until notified otherwise, which is safe because
+    /// failed writes are retried.
     pub(super) served: bool,
     pub(super) registered: bool,
-    /// The registration's next wait.
+    /// Backoff before the next attempt to register the Node.
     pub(super) register_wait: Span,
-    /// Whether an attempt to register is due or under way.
+    /// Whether an attempt to register the Node is scheduled or in flight.
     pub(super) registering: bool,
     pub(super) joined: bool,
-    /// Its container runtime is ready.
+    /// Whether the node's container runtime is ready.
     pub(super) settled: bool,
-    /// The network plugin's configuration is on the disk, where a pod brings it, from that pod's first start on.
+    /// Whether the CNI configuration is on disk. If the plugin runs as a pod, this is set when that pod first starts.
     pub(super) configured: bool,
-    /// The configuration of the pods' network is on the disk, from the first join on.
+    /// Whether the pod network is set up. Set when the node first becomes Ready, and cleared when its disk is wiped.
     pub(super) network: bool,
-    /// Phase of the PLEG's relist.
+    /// Phase offset of the periodic PLEG relist.
     relist: Time,
-    /// Phase of the status manager's batch.
+    /// Phase offset of the status manager's periodic sync.
     batch: Time,
-    /// Phase of the collection of dead containers and sandboxes.
+    /// Phase offset of the periodic garbage collection of dead containers and sandboxes.
     collection: Time,
-    /// Whether a status tick is due.
+    /// Whether a `StatusTick` event is already scheduled.
     pub(super) tick_due: bool,
-    /// Pods with a worker, in the order they were heard of.
+    /// Pods that have a pod worker, in the order in which the kubelet first observed them.
     pub(super) pods: Vec<PodId>,
-    /// Pods whose image is being pulled (the first) or waits for its turn.
+    /// Queue of pods waiting for an image pull. The pull for the first pod is in progress.
     pub(super) pulls: VecDeque<PodId>,
     images: IdSet<AppId>,
-    /// When its disk was last wiped.
+    /// When the node's disk was last wiped.
     pub(super) wiped: Option<Time>,
-    /// Its machine was told to stop: it takes no pods any more.
+    /// Whether graceful node shutdown has begun. The kubelet then starts no new pods.
     pub(super) leaving: bool,
-    /// When a kubelet first ran here that computes hashes of containers as this one does: what is older it restarts.
+    /// When an upgrade last changed how this kubelet computes container hashes. Containers started earlier are
+    /// restarted.
     hashes_since: Time,
-    /// It has not told yet that the master's static pods are older than that.
+    /// Whether a `RestartsStaticPods` notice is still to be sent after a change of the container hash algorithm.
     rehashes: bool,
-    /// The container runtime is at work until then.
+    /// The container runtime is busy until this time.
     pub(super) works_until: Time,
     pub(super) flaw: Option<KubeletFlaw>,
-    /// How many times as long as elsewhere its runtime's work takes.
+    /// Slowdown factor for container runtime operations on this node; 1 is normal speed.
     pub(super) pace: u32,
 }
 
@@ -142,18 +145,18 @@ impl Kubelet {
         }
     }
 
-    /// It has been running for a long time when the run begins.
+    /// Puts the kubelet in the state of one that has been running since long before the run began.
     pub(super) fn begin_run(&mut self, version: Version, ctx: &Ctx<'_>) {
         self.version = version;
         (self.process, self.registered, self.joined, self.network) = (Process::Synced, true, true, true);
         (self.settled, self.configured) = (true, true);
         self.relist = Time::ZERO + self.phase(0, RELIST, ctx);
-        // Kubelets that were started together share the phases of what counts from the process's start.
+        // Kubelets that were started at the same time share the phases of the timers that begin at process start.
         let started = if ctx.spec.timings.kubelets_together { Name::new("kubelets") } else { self.name };
         self.batch = Time::ZERO + self.phase_of(started, 1, STATUS_BATCH, ctx);
         self.collection = Time::ZERO + self.phase_of(started, 2, COLLECTION, ctx);
     }
-    /// The next process is of this version.
+    /// Sets the version of the next kubelet process, and records whether that changes the container hash algorithm.
     fn becomes(&mut self, version: Version, now: Time) {
         let hash = |version| Behaviour::of(version).container_hash;
         if hash(self.version) != hash(version) {
@@ -161,52 +164,54 @@ impl Kubelet {
         }
         self.version = version;
     }
-    /// What its version does. There is a kubelet for each machine that ever was: they do not keep it.
+    /// Returns the version-specific behaviour of this kubelet. It is not stored, to save memory: a `Kubelet` is kept
+    /// for every machine that ever existed.
     #[inline(always)]
     pub(super) fn behaviour(&self) -> Behaviour {
         Behaviour::of(self.version)
     }
-    /// Whether pods can have a network of their own.
+    /// Whether the pod network is set up, so that pods without `hostNetwork` can start.
     pub(super) fn has_network(&self) -> bool {
         self.network
     }
-    /// Whether its process is this start's and acts.
+    /// Whether the kubelet process is active and is the one identified by `incarnation`.
     pub(super) fn acts(&self, incarnation: u32) -> bool {
         self.incarnation == incarnation && self.is_acting()
     }
-    /// Whether its process acts.
+    /// Whether the kubelet process is running and has finished initializing.
     pub(super) fn is_acting(&self) -> bool {
         matches!(self.process, Process::Acting | Process::Synced)
     }
-    /// Whether it follows its pods.
+    /// Whether the kubelet has listed its pods and is managing them.
     pub(super) fn synced(&self) -> bool {
         self.process == Process::Synced
     }
-    /// The next relist of the PLEG.
+    /// Time of the next PLEG relist at or after `now`.
     pub(super) fn next_relist(&self, now: Time) -> Time {
         now.next_tick(self.relist, RELIST)
     }
-    /// The status manager's next batch after now.
+    /// Time of the status manager's next periodic sync, strictly after `now`.
     pub(super) fn next_batch(&self, now: Time) -> Time {
         (now + Span::nanos(1)).next_tick(self.batch, STATUS_BATCH)
     }
-    /// The next collection of dead containers and sandboxes.
+    /// Time of the next garbage collection of dead containers and sandboxes.
     pub(super) fn next_collection(&self, now: Time) -> Time {
         now.next_tick(self.collection, COLLECTION)
     }
-    /// Whether the process is younger than `age` at `then`.
+    /// Whether the kubelet process has been active for less than `age` at time `then`.
     pub(super) fn younger_than(&self, age: Span, then: Time) -> bool {
         self.since.is_some_and(|since| then.since(since) < age)
     }
-    /// Whether an app's image is on the node.
+    /// Whether the workload's image is cached on the node.
     pub(super) fn has_image(&self, app: AppId) -> bool {
         self.images.contains(app)
     }
-    /// An app's image stays on the node.
+    /// Records that the workload's image is cached on the node.
     pub(super) fn remember_image(&mut self, app: AppId) {
         self.images.set(app, true);
     }
-    /// Tells one container's draws from another's of the same pod.
+    /// Returns a key for random samples that differs for each kubelet process and container restart, and between the
+    /// startup and termination of a pod.
     pub(super) fn ordinal(&self, worker: &Worker) -> u64 {
         u64::from(self.incarnation) << 32 | u64::from(worker.restarts) << 1 | u64::from(worker.ends())
     }
@@ -217,7 +222,7 @@ impl Kubelet {
     fn phase_of(&self, name: Name, which: u64, period: Span, ctx: &Ctx<'_>) -> Span {
         ctx.draw(Purpose::Phase, name.part(which), u64::from(self.incarnation)).span_below(period)
     }
-    /// A start of the process after `wait`.
+    /// Launches a new kubelet process, which becomes active after a sampled startup delay.
     fn start(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.incarnation += 1;
         self.leaving = false;
@@ -232,7 +237,7 @@ impl Kubelet {
         let wait = wait.sample(&mut ctx.draw(Purpose::ProcessStart, name, u64::from(self.incarnation)));
         ctx.after(wait, Event::Kubelet(KubeletEvent::Begins { node, incarnation: self.incarnation }));
     }
-    /// How its machine starts and stops.
+    /// Returns the startup and shutdown settings of this kubelet's machine.
     pub(super) fn machine<'a>(&self, ctx: &Ctx<'a>) -> &'a MachineSpec {
         match self.pool {
             Some(pool) => &ctx.spec.pools[pool].machine,
@@ -242,31 +247,31 @@ impl Kubelet {
 }
 
 impl Kubelets {
-    /// The machine has booted: the kubelet starts, registers its node, and makes it Ready.
+    /// Starts the kubelet after the machine has booted. The kubelet then registers its Node and reports it Ready.
     pub fn machine_up(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         kubelet.becomes(version, ctx.now);
-        // Nothing has survived that could be older than the process.
+        // No container survives a reboot, so none needs a restart for a changed hash.
         kubelet.rehashes = false;
-        // Whether its writes are stored it will be told once it is connected.
+        // `served` is set again once the kubelet's API client has connected.
         (kubelet.registered, kubelet.joined, kubelet.served) = (false, false, false);
         kubelet.settled = false;
         kubelet.start(node, ctx);
     }
 
-    /// Something keeps the kubelet from its work from now on, or no longer.
+    /// Injects a fault into the node's kubelet, or clears it if `flaw` is `None`.
     pub fn set_flaw(&mut self, node: NodeId, flaw: Option<KubeletFlaw>) {
         self.nodes[node].flaw = flaw;
     }
 
-    /// What the runtime of this node begins from now on takes so many times as long.
+    /// Multiplies the duration of the node's future container runtime operations by `factor` (at least 1).
     pub fn set_pace(&mut self, node: NodeId, factor: u32) {
         self.nodes[node].pace = factor.max(1);
     }
 
-    /// The machine begins to shut down: processes get SIGTERM.
+    /// Handles the start of an operating system shutdown: the kubelet exits and running containers receive SIGTERM.
     ///
-    /// What still runs gets no hook, and nobody tells the API.
+    /// No preStop hooks run, and the API server is not informed.
     pub fn machine_stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.process_ends(node, ctx);
         for pod in self.nodes[node].pods.clone() {
@@ -277,7 +282,7 @@ impl Kubelets {
         }
     }
 
-    /// The machine is off, or lost its power.
+    /// Handles power-off or power loss: kills the kubelet and all containers, and removes the pod sandboxes.
     pub fn machine_off(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.process_ends(node, ctx);
         self.runtime_ends(node, ctx);
@@ -295,7 +300,7 @@ impl Kubelets {
         }
     }
 
-    /// The process restarts; containers run on.
+    /// Restarts the kubelet process, unless it is down. Containers keep running.
     pub fn restart(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         if self.nodes[node].process == Process::Down {
             return;
@@ -304,29 +309,30 @@ impl Kubelets {
         self.nodes[node].start(node, ctx);
     }
 
-    /// The machine's disk is wiped: no image is left on it, and no local volume.
+    /// Records that the node's disk was wiped, which removes cached images, local volumes and the CNI configuration.
     pub fn wiped(&mut self, node: NodeId, now: Time) {
         (self.nodes[node].images, self.nodes[node].wiped) = (IdSet::default(), Some(now));
         (self.nodes[node].network, self.nodes[node].configured) = (false, false);
     }
 
-    /// Its Node object is not there any more, and nobody deleted it: it registers when it is restarted.
+    /// Records that the Node object no longer exists although it was not deleted. The kubelet registers again when it
+    /// restarts.
     pub fn forgotten(&mut self, node: NodeId) {
         (self.nodes[node].registered, self.nodes[node].joined) = (false, false);
     }
 
-    /// The process is stopped where it is; containers run on, unwatched.
+    /// Stops the kubelet process immediately. Containers keep running unmanaged.
     pub fn stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.process_ends(node, ctx);
     }
 
-    /// Whether the process is stopped, or its machine off.
+    /// Whether the kubelet process is stopped or its machine is off.
     pub fn is_down(&self, node: NodeId) -> bool {
         self.nodes[node].process == Process::Down
     }
 
-    /// A stopped process is started at this version; what runs it takes over once its client is connected, of which it
-    /// will be told. Containers whose hash it computes otherwise than its predecessor did it restarts.
+    /// Starts a stopped kubelet at `version`. It takes over the running containers once its API client has connected,
+    /// and restarts them if the new version computes container hashes differently.
     pub fn starts(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         kubelet.becomes(version, ctx.now);
@@ -334,15 +340,15 @@ impl Kubelets {
         kubelet.start(node, ctx);
     }
 
-    /// The kubelet is upgraded in place: its process restarts as another version.
+    /// Upgrades the kubelet in place by restarting it at `version`.
     pub fn restart_as(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         self.nodes[node].becomes(version, ctx.now);
         self.restart(node, ctx);
     }
 
-    /// The kubelet's writes are stored again, or no longer.
+    /// Tells the kubelet whether its API writes currently succeed.
     ///
-    /// What could not be posted meanwhile is posted with the status manager's next batch.
+    /// Status updates that could not be sent during an outage are sent in the status manager's next periodic sync.
     pub fn served(&mut self, node: NodeId, served: bool, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         if kubelet.served == served {
@@ -362,14 +368,16 @@ impl Kubelets {
         }
     }
 
-    /// The watch that would have brought back what was posted last is over: what is heard from now on is how it stands.
+    /// Stops waiting for the watch to confirm the last status update of each pod on the node. That watch has ended, so
+    /// the status observed from now on is taken as current.
     fn expect_no_echo(&mut self, node: NodeId) {
         for place in 0..self.nodes[node].pods.len() {
             self.expect_no_echo_of(self.nodes[node].pods[place]);
         }
     }
 
-    /// The same of one pod, whose status somebody else has written since.
+    /// Stops waiting for the watch to confirm this pod's last status update, for example because another client has
+    /// overwritten it.
     pub(crate) fn expect_no_echo_of(&mut self, pod: PodId) {
         if self.workers.get(pod).is_some_and(|worker| !worker.echoed)
             && let Some(worker) = self.workers.get_mut(pod)
@@ -378,7 +386,7 @@ impl Kubelets {
         }
     }
 
-    /// The process is gone: nothing it had planned happens.
+    /// Ends the kubelet process and invalidates all of its scheduled events.
     fn process_ends(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         if kubelet.process == Process::Down {
@@ -396,7 +404,7 @@ impl Kubelets {
         }
     }
 
-    /// The process acts from now on.
+    /// Makes a starting kubelet process active: resets its timers, registers the Node if necessary and syncs its pods.
     pub(super) fn process_begins(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         if kubelet.process != Process::Starting {
@@ -423,8 +431,8 @@ impl Kubelets {
         self.sync(node, ctx);
     }
 
-    /// The first list after the process began: what survived is taken over, then all pods of the node are looked at.
-    /// Without the API nothing of that happens, and containers run on unwatched.
+    /// Performs the first pod sync after a kubelet start: takes over existing containers, then lists the node's pods.
+    /// Does nothing while the API server is unreachable, so containers keep running unmanaged.
     fn sync(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         if kubelet.process != Process::Acting || !kubelet.served {
@@ -436,11 +444,12 @@ impl Kubelets {
         }
         let at = ctx.cursor(self.nodes[node].client);
         self.listed(node, at, ctx);
-        // What the process before this one failed to post.
+        // Send any status updates that the previous kubelet process failed to send.
         self.tick_later(node, ctx);
     }
 
-    /// A container that survived its kubelet's restart, or a pod caught half-way.
+    /// Resumes managing a pod after a kubelet restart, whether it is running or part-way through startup or
+    /// termination.
     fn take_over(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let is_changed = worker.started < self.nodes[worker.node].hashes_since;

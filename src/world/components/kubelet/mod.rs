@@ -1,9 +1,11 @@
-//! Kubelets: one on each machine.
+//! Simulated kubelets, one per node.
 //!
-//! A pod passes through `start` (worker, sandbox, image, container), is watched by `probing` and `status`, and leaves
-//! through `restart` (its container died) or `stop` (its deletion was heard) and `reclaim`. `machine` is the kubelet's
-//! own life: registration, restarts, power. Nothing here ticks: the relist of the PLEG, probes, the status manager's
-//! batch are found from phase and period when something has changed.
+//! `start` starts a pod (pod worker, sandbox, image, container), and `probing` and `status` monitor it. `restart`
+//! handles container exits, while `stop` and `reclaim` handle pod deletion. `machine` covers the lifecycle of the
+//! kubelet process: boot, restart and power loss.
+//!
+//! Periodic loops are not simulated tick by tick. When state changes, the next PLEG (pod lifecycle event generator)
+//! relist, probe or status sync is computed from its phase and period.
 
 mod doom;
 mod faults;
@@ -44,132 +46,133 @@ pub use machine::KubeletFlaw;
 use worker::{Stage, Worker};
 use workers::Workers;
 
-/// What a kubelet does to the pods and the machine under it.
+/// A notification from a kubelet to other simulated components about its pods or its node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KubeletNotice {
-    /// The sandbox (the pod's address) is there now; nothing listens yet.
+    /// The pod sandbox was created, so the pod has an IP address. Nothing listens on it yet.
     SandboxReady(PodId),
-    /// A container's process was started; the app decides when it listens.
+    /// The container process was started. The workload model decides when it begins to listen.
     ContainerStarted(PodId),
-    /// The process got SIGTERM; the app decides what it does and when it exits.
+    /// The container process received SIGTERM. The workload model decides how it reacts and when it exits.
     Sigterm(PodId),
-    /// The process was killed, by the kubelet or by nature.
+    /// The container process was killed, by the kubelet or by an injected fault.
     Sigkill(PodId),
-    /// The sandbox is gone; the pod's address falls silent.
+    /// The pod sandbox was removed, so packets to the pod's IP address get no response.
     SandboxRemoved(PodId),
-    /// Renewals of its node's lease go on (true) or have stopped. Written to the pulse table.
+    /// The kubelet started (`true`) or stopped (`false`) renewing its node Lease. Recorded in the heartbeat (pulse)
+    /// table.
     Pulse(NodeId, bool),
-    /// No pod keeps its machine, which was told to stop, any longer.
+    /// Graceful node shutdown is complete: no pod delays the shutdown of this node any longer.
     Emptied(NodeId),
-    /// It takes the containers of the static pods on its machine for changed ones.
+    /// The kubelet restarts the node's static pods, because its new version computes container hashes differently.
     RestartsStaticPods(NodeId),
-    /// This node's container runtime is at work until then. Written to the runtimes table.
+    /// The node's container runtime is busy until the given time. Recorded in the runtimes table.
     RuntimeWorks(NodeId, Time),
-    /// Processors that all hosts share are at work until then.
+    /// The CPUs shared by all nodes are busy with pod lifecycle work until the given time.
     ProcessorsWork(Time),
 }
 
-/// Inside a kubelet. At most 12 bytes.
+/// A scheduled event that a kubelet handles. At most 12 bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KubeletEvent {
-    /// The API's answer to a request of this kubelet.
+    /// The API server's response to a request from this kubelet.
     Answer {
-        /// The node.
+        /// The node whose kubelet sent the request.
         node: NodeId,
-        /// The token it gave.
+        /// Identifies the request: a pod id, `TOKEN_REGISTER` or `TOKEN_NODE`.
         token: u32,
-        /// How it went.
+        /// Success, or the API error.
         result: Outcome,
     },
-    /// The process is up and acts from now on.
+    /// The kubelet process finishes starting and becomes active.
     Begins {
-        /// The node.
+        /// The kubelet's node.
         node: NodeId,
-        /// Which start of the process.
+        /// Identifies the kubelet process. The event is ignored if that process has since ended.
         incarnation: u32,
     },
-    /// An attempt to register the node.
+    /// The kubelet retries registering its Node.
     Registers {
-        /// The node.
+        /// The node to register.
         node: NodeId,
-        /// Which start of the process.
+        /// Identifies the kubelet process. The event is ignored if that process has since ended.
         incarnation: u32,
     },
-    /// Network and runtime are ready: the node is.
+    /// The container runtime and network are ready, so the node can report Ready.
     Joins {
-        /// The node.
+        /// The node that is joining the cluster.
         node: NodeId,
-        /// Which start of the process.
+        /// Identifies the kubelet process. The event is ignored if that process has since ended.
         incarnation: u32,
     },
-    /// A renewal of the node's lease that is a write of its own.
+    /// A node Lease renewal is due. Used only when renewals are simulated as individual API writes.
     Renews {
-        /// The node.
+        /// The node whose Lease is renewed.
         node: NodeId,
-        /// Only the newest counts.
+        /// The event is ignored unless this matches the kubelet's current renewal generation.
         generation: u32,
     },
-    /// A tick of the status manager's batch, and there is something to do.
+    /// The status manager's periodic sync. Scheduled only when it has pending work.
     StatusTick {
-        /// The node.
+        /// The kubelet's node.
         node: NodeId,
-        /// Which start of the process.
+        /// Identifies the kubelet process. The event is ignored if that process has since ended.
         incarnation: u32,
     },
-    /// A pod's worker has finished what its stage was about.
+    /// A pod worker finishes its current stage.
     Worker {
-        /// The pod.
+        /// The pod that the worker manages.
         pod: PodId,
-        /// Only the newest counts.
+        /// The event is ignored unless this matches the pod worker's current generation.
         generation: u32,
     },
-    /// A relist of the PLEG finds this pod's container changed.
+    /// A PLEG relist detects that the state of this pod's container has changed.
     Relisted {
-        /// The pod.
+        /// The pod whose container changed state.
         pod: PodId,
-        /// Which start of the process.
+        /// Identifies the kubelet process. The event is ignored if that process has since ended.
         incarnation: u32,
     },
-    /// The readiness or startup probe reaches its threshold.
+    /// The readiness or startup probe reaches its success or failure threshold.
     Readiness {
-        /// The pod.
+        /// The probed pod.
         pod: PodId,
-        /// Only the newest counts.
+        /// The event is ignored unless this matches the pod worker's current probe generation.
         generation: u32,
     },
-    /// A container ends by itself.
+    /// A container crashes because of an injected fault.
     Dies {
-        /// The pod.
+        /// The pod whose container crashes.
         pod: PodId,
-        /// Which start of its container.
+        /// The container's restart count when the crash was scheduled. The event is ignored if the count has changed.
         restarts: u16,
     },
     /// The liveness probe reaches its failure threshold.
     Liveness {
-        /// The pod.
+        /// The probed pod.
         pod: PodId,
-        /// Only the newest counts.
+        /// The event is ignored unless this matches the pod worker's current probe generation.
         generation: u32,
     },
 }
 
-/// All kubelets.
+/// The state of every kubelet in the cluster, including their pod workers.
 #[derive(Clone, Debug)]
 pub struct Kubelets {
     nodes: IdVec<NodeId, Kubelet>,
     workers: Workers,
-    /// All hosts share processors: some app's requests notice when they are at work.
+    /// Whether to model CPU contention between nodes. True if any workload sets `latency_busy`.
     share_processors: bool,
-    /// The network plugin is an app's pod on each node.
+    /// Whether the CNI plugin is simulated as a workload with a pod on each node.
     cni: bool,
-    /// How the registry of images answers.
+    /// Current state of the image registry.
     registry: Registry,
-    /// Whose containers end so long after their start.
+    /// Active crash faults: the targeted containers, and how long after starting they crash.
     doomed: Vec<(Doomed, Span)>,
 }
 
 impl Kubelets {
-    /// None yet.
+    /// Creates an empty set of kubelets with a healthy image registry.
     pub fn new() -> Kubelets {
         Kubelets {
             nodes: IdVec::new(),
@@ -181,8 +184,10 @@ impl Kubelets {
         }
     }
 
-    /// A machine whose kubelet is not running yet. `name` is the machine's lineage, `client` its kubelet's API
-    /// client, `pool` its group; `None` for a master. Machines are added in the order of their ids.
+    /// Adds a node whose kubelet is not running yet. Nodes must be added in id order.
+    ///
+    /// `name` is the machine's stable identity, which keys its random samples. `client` is the kubelet's API client.
+    /// `pool` is the node pool, or `None` for a control-plane node.
     pub fn add(&mut self, node: NodeId, name: Name, client: ClientId, pool: Option<PoolId>, ctx: &mut Ctx<'_>) {
         debug_assert_eq!(
             self.nodes.len(),
@@ -196,8 +201,8 @@ impl Kubelets {
         self.nodes.push(Kubelet::new(name, client, pool, ctx.spec.control_plane.from));
     }
 
-    /// The start of a run: the kubelet runs, its node is registered and Ready, and these pods run on it and are Ready,
-    /// for a long time already.
+    /// Sets up a node's steady state at the start of a run: the kubelet is running, the Node is registered and Ready,
+    /// and `pods` have been running for a long time. Pods that are still Pending go through normal startup.
     pub fn begin(&mut self, node: NodeId, pods: &[PodId], ctx: &mut Ctx<'_>) {
         let version = ctx.store.nodes().now(node).version;
         self.nodes[node].begin_run(version, ctx);
@@ -216,13 +221,14 @@ impl Kubelets {
         ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
     }
 
-    /// No worker rests from now on. For tests: outcomes must be the same.
+    /// Disables the compact storage of idle pod workers. Tests use this to check that compaction does not change
+    /// results.
     #[cfg(test)]
     pub fn wake_workers(&mut self) {
         self.workers.wake();
     }
 
-    /// One of their own events.
+    /// Handles a scheduled kubelet event, ignoring it if it is stale.
     pub fn step(&mut self, event: KubeletEvent, ctx: &mut Ctx<'_>) {
         match event {
             KubeletEvent::Answer { node, token, result } => self.answered(node, token, result, ctx),
@@ -267,7 +273,7 @@ impl Kubelets {
         }
     }
 
-    /// The watch of a node's kubelet has moved from one revision to another.
+    /// Processes the watch events that the node's kubelet receives between revisions `from` and `to`.
     pub fn heard(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
         if !self.nodes[node].synced() {
             return;
@@ -298,7 +304,7 @@ impl Kubelets {
         }
     }
 
-    /// The watch could not resume: everything is listed anew, at this revision.
+    /// Relists the node's pods and its Node object at revision `at`, as when a watch cannot be resumed.
     pub(super) fn listed(&mut self, node: NodeId, at: Revision, ctx: &mut Ctx<'_>) {
         if !self.nodes[node].synced() {
             return;
@@ -320,7 +326,7 @@ impl Kubelets {
         self.node_heard(node, at, ctx);
     }
 
-    /// What the kubelet has heard of one of its pods.
+    /// Reacts to the observed state of a pod bound to this node: starts it, stops it or reconciles its status.
     fn pod_is(&mut self, node: NodeId, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         self.compare(pod, object, ctx);
         let known = self.workers.has(pod);
@@ -355,7 +361,7 @@ impl Kubelets {
         }
     }
 
-    /// The worker enters a stage that ends at `at`.
+    /// Moves the pod worker to `stage` and schedules the end of that stage for `at`.
     fn enter_until(&mut self, pod: PodId, stage: Stage, at: Time, ctx: &mut Ctx<'_>) {
         if let Some(worker) = self.workers.get_mut(pod) {
             let (node, generation) = (worker.node, worker.enter(stage));
@@ -364,7 +370,7 @@ impl Kubelets {
         }
     }
 
-    /// The worker enters a stage that lasts as this distribution says.
+    /// Moves the pod worker to `stage` for a duration sampled from `lasting` and scaled by the node's slowdown factor.
     fn enter_for(
         &mut self,
         pod: PodId,

@@ -1,8 +1,8 @@
-//! The network plugin as a pod of the node: a DaemonSet that puts its configuration on the disk as it starts.
+//! The CNI plugin as a DaemonSet pod that writes its configuration to the node's disk when it starts.
 //!
-//! Until then the runtime says NetworkReady=false and the node is not Ready (`pkg/kubelet/nodestatus`, ReadyCondition;
-//! containerd, `pkg/cri/server/status.go`). Later, while the pod is away, running pods keep their network and a sandbox
-//! that is asked for fails; the pod's worker tries again (`pkg/kubelet/pod_workers.go`, backOffPeriod).
+//! Until then the runtime reports NetworkReady=false and the node is NotReady (`pkg/kubelet/nodestatus`,
+//! ReadyCondition; containerd, `pkg/cri/server/status.go`). If the CNI pod is down later, running pods keep their
+//! network, but sandbox creation fails and the pod worker retries (`pkg/kubelet/pod_workers.go`, backOffPeriod).
 
 use super::Kubelets;
 use super::worker::Stage;
@@ -10,19 +10,20 @@ use crate::base::Span;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 
-/// A worker whose pod got no sandbox tries again after this, taken without its jitter of up to a half. Source:
+/// Retry interval after sandbox creation fails. The real kubelet's jitter of up to 50% is not simulated. Source:
 /// kubernetes `pkg/kubelet/kubelet.go`, `backOffPeriod`.
 const SANDBOX_RETRY: Span = Span::secs(10);
 
 impl Kubelets {
-    /// Whether a sandbox can be made on this node: its plugin runs, or is no pod.
+    /// Whether the CNI plugin can set up a sandbox on this node: its pod is running, or it is not simulated as a pod.
     pub(super) fn plugs(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         let is_plugin = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].is_cni;
         let alive = |pod: PodId| self.workers.get(pod).is_some_and(|worker| worker.alive);
         !self.cni || self.nodes[node].pods.iter().any(|pod| alive(*pod) && is_plugin(*pod))
     }
 
-    /// A container has started; if it is the plugin's, the node may become Ready, and pods get their sandboxes.
+    /// If the container that just started is the CNI plugin, lets the node become Ready and retries failed sandbox
+    /// creations.
     pub(super) fn plugin_started(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if !self.cni || !ctx.spec.apps[ctx.store.pods().app(pod)].is_cni {
             return;

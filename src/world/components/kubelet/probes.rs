@@ -1,18 +1,18 @@
-//! A probe without its ticks: when a run of equal results reaches its threshold follows from phase and period.
+//! Computes when a probe reaches its threshold from its phase and period, without simulating each probe attempt.
 
 use crate::base::{Span, Time};
 
-/// The ticks of a probe: `phase + k * period`.
+/// The times at which a probe runs: `phase + k * period`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ticks {
-    /// The first tick.
+    /// Time of the first probe attempt.
     pub(super) phase: Time,
-    /// Above zero.
+    /// Interval between probe attempts. Must be greater than zero.
     pub(super) period: Span,
 }
 
 impl Ticks {
-    /// How many ticks lie in `[from, to)`.
+    /// Returns the number of probe attempts in `[from, to)`.
     fn count(self, from: Time, to: Time) -> u64 {
         let before = |t: Time| match t <= self.phase {
             true => 0,
@@ -20,51 +20,51 @@ impl Ticks {
         };
         before(to).saturating_sub(before(from))
     }
-    /// The `n`-th tick at or after `from`, counted from 1.
+    /// Returns the time of the `n`-th probe attempt at or after `from`, counting from 1.
     fn nth(self, from: Time, n: u32) -> Time {
         from.next_tick(self.phase, self.period) + self.period * u64::from(n.saturating_sub(1))
     }
 }
 
-/// The results of one probe, told in runs.
+/// The result history of one probe, stored as the length of the current run of equal results.
 ///
-/// As the kubelet's probe worker, it counts equal results in a row, and acts when they are as many as the threshold
-/// (`resultRun` of `pkg/kubelet/prober/worker.go`).
+/// Like the kubelet's probe worker, this counts consecutive equal results to compare with the threshold (`resultRun` of
+/// `pkg/kubelet/prober/worker.go`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Probe {
-    /// Ticks before this are counted in `run`; ticks from here on see `sees`.
+    /// Probe attempts before this time are counted in `run`. Later attempts have the result `sees`.
     as_of: Time,
-    /// Equal results in a row.
+    /// Number of consecutive equal results.
     run: u32,
-    /// Which result that was.
+    /// The result that `run` counts: `true` for success.
     last: bool,
-    /// What a tick from `as_of` on finds.
+    /// The result of probe attempts from `as_of` on: `true` for success.
     sees: bool,
 }
 
 impl Probe {
-    /// A probe that does not run.
+    /// Returns a probe that is not running.
     pub(super) const fn idle() -> Probe {
         Probe { as_of: Time::NEVER, run: 0, last: false, sees: false }
     }
-    /// A probe whose first tick that counts is the first at or after `from`.
+    /// Returns a probe whose attempts count from `from` on and have the result `sees`.
     pub(super) const fn begin(from: Time, sees: bool) -> Probe {
         Probe { as_of: from, run: 0, last: false, sees }
     }
-    /// A probe that has found success for a long time.
+    /// Returns a probe that has been succeeding for a long time.
     pub(super) const fn succeeding() -> Probe {
         Probe { as_of: Time::ZERO, run: u32::MAX, last: true, sees: true }
     }
-    /// Whether it has found success this often in a row at least, and still does.
+    /// Whether the probe has succeeded at least `successes` times in a row and is still succeeding.
     pub(super) fn is_settled(self, successes: u32, now: Time) -> bool {
         let often = self.last && self.run >= successes || successes == 0 && self.run == 0;
         self.sees && often && self.as_of <= now
     }
-    /// What a tick finds now.
+    /// Whether a probe attempt would succeed now.
     pub(super) const fn sees(self) -> bool {
         self.sees
     }
-    /// Counts the ticks before `to`.
+    /// Counts the probe attempts before `to` that have not been counted yet.
     pub(super) fn advance(&mut self, to: Time, ticks: Ticks) {
         if to > self.as_of {
             let passed = u32::try_from(ticks.count(self.as_of, to)).unwrap_or(u32::MAX);
@@ -72,15 +72,16 @@ impl Probe {
             self.as_of = to;
         }
     }
-    /// From `as_of` on ticks find this; call `advance` first.
+    /// Sets the result of probe attempts from `as_of` on. Call `advance` first.
     pub(super) fn see(&mut self, sees: bool) {
         self.sees = sees;
     }
-    /// One probe more, between the ticks.
+    /// Counts one additional probe attempt outside the regular schedule.
     pub(super) fn extra(&mut self) {
         self.add(1);
     }
-    /// When the run of what is seen now reaches `threshold`, if nothing changes: at a tick to come, or in the past.
+    /// Returns when the current result will have occurred `threshold` times in a row, assuming it does not change.
+    /// Returns `Time::ZERO` if it already has.
     pub(super) fn crossing(self, threshold: u32, ticks: Ticks) -> Time {
         let have = if self.last == self.sees { self.run } else { 0 };
         match threshold.max(1).saturating_sub(have) {
@@ -104,7 +105,8 @@ mod tests {
 
     const TICKS: Ticks = Ticks { phase: Time::from_nanos(7), period: Span::nanos(10) };
 
-    /// The probe worker's loop, tick by tick: when the result changes, and to what.
+    /// Reference implementation that runs every probe attempt. Returns the time and new value of each change of
+    /// outcome.
     fn tick_by_tick(flips: &[u64], first: u64, ticks: Ticks, thresholds: (u32, u32), until: u64) -> Vec<(Time, bool)> {
         let (mut outcome, mut last, mut run) = (false, None, 0);
         let mut heard = Vec::new();
@@ -123,7 +125,7 @@ mod tests {
         heard
     }
 
-    /// The same, computed: one moment for each change of what is seen.
+    /// Computes the same changes as `tick_by_tick` using `Probe`, with one step per change of the probe's result.
     fn computed(flips: &[u64], first: u64, ticks: Ticks, thresholds: (u32, u32), until: u64) -> Vec<(Time, bool)> {
         let mut heard = Vec::new();
         let mut outcome = false;
@@ -163,7 +165,8 @@ mod tests {
         }
     }
 
-    /// kubernetes `pkg/kubelet/prober/worker.go`: not ready after `failureThreshold` failures in a row.
+    /// Kubernetes `pkg/kubelet/prober/worker.go`: a container is not ready after `failureThreshold` consecutive
+    /// failures.
     #[test]
     fn the_third_failed_tick_is_the_crossing() {
         let mut probe = Probe::succeeding();

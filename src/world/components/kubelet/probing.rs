@@ -1,4 +1,4 @@
-//! Probes of a running container: when they begin, what follows when one reaches its threshold.
+//! Startup, readiness and liveness probes: when they begin, and what happens when one reaches its threshold.
 
 use super::probes::{Probe, Ticks};
 use super::worker::{Stage, Worker};
@@ -11,7 +11,7 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, ProbeSpec};
 use crate::world::tables::serving::Serving;
 
-/// The kinds of probes; the number keys the phase's draw.
+/// The kind of probe. The discriminant keys the random sample for the probe's phase offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Readiness = 0,
@@ -36,8 +36,8 @@ impl Worker {
 }
 
 impl Kubelets {
-    /// The container was seen running: its probes count from now on. The probe worker asks the status manager for the
-    /// container, and so it knows no more than the PLEG does (`pkg/kubelet/prober/worker.go` doProbe).
+    /// Starts probing a container that a PLEG relist has observed running. Probes cannot start earlier, because the
+    /// probe worker gets the container's state from the status manager (`pkg/kubelet/prober/worker.go` doProbe).
     pub(super) fn begin_probes(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
@@ -51,7 +51,7 @@ impl Kubelets {
         self.pass_startup(pod, ctx);
     }
 
-    /// The startup probe has passed, or there is none: readiness and liveness probes begin.
+    /// Starts the readiness and liveness probes once the startup probe has passed, or if there is no startup probe.
     fn pass_startup(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
@@ -62,7 +62,7 @@ impl Kubelets {
         if let Some(probe) = app.readiness {
             let from = first(worker, probe, ctx.now);
             worker.readiness = Probe::begin(from, sees);
-            // From 1.22 a sync of a container that is not ready probes it at once.
+            // From 1.22, a pod sync immediately probes a container that is not ready.
             if from == ctx.now && self.nodes[worker.node].behaviour().probe_on_sync {
                 worker.readiness.extra();
             }
@@ -73,10 +73,10 @@ impl Kubelets {
         self.plan_probes(pod, ctx);
     }
 
-    /// A kubelet that restarted finds the container running.
+    /// Resumes probing a running container after a kubelet restart.
     ///
-    /// It has forgotten all results: a container with a probe is not ready until the probe says so again (kubernetes
-    /// issues 78733, 100277). From 1.35 the old status stands until then (KEP-4781).
+    /// The restart loses all probe results, so a container with a probe is not ready until the probe succeeds again
+    /// (kubernetes issues 78733, 100277). From 1.35 the previous status is kept in the meantime (KEP-4781).
     pub(super) fn run_on(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let keeps = self.nodes[worker.node].behaviour().keeps_readiness;
@@ -98,7 +98,7 @@ impl Kubelets {
         self.report(pod, ctx);
     }
 
-    /// What a pod's address answers has changed; its next probes will find that.
+    /// Updates the pod's future probe results after a change in how the pod responds to connections.
     pub fn serving_changed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         if worker.seen && self.nodes[worker.node].synced() {
@@ -113,7 +113,7 @@ impl Kubelets {
         }
     }
 
-    /// Counts what probes found before `to`.
+    /// Counts the results of the pod's probe attempts before `to`.
     fn count_probes(&mut self, pod: PodId, to: Time, ctx: &Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let app = ctx.store.pods().app(pod);
@@ -129,7 +129,7 @@ impl Kubelets {
         }
     }
 
-    /// Schedules the one next result that changes anything, of each probe.
+    /// Schedules, for each of the pod's probes, the next threshold crossing that would change the container's state.
     fn plan_probes(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.probe_generation = worker.probe_generation.wrapping_add(1);
@@ -137,7 +137,7 @@ impl Kubelets {
         let Some(worker) = self.workers.get(pod) else { return };
         let app = ctx.store.pods().app(pod);
         let gate = worker.gate();
-        // While a pod is being deleted only its readiness is probed.
+        // A terminating pod runs only its readiness probe.
         let starting = gate == Kind::Startup && worker.stage == Stage::Running && !worker.ends();
         let waits = starting || (gate == Kind::Readiness && worker.readiness.sees() != worker.ready);
         if waits && let Some((spec, ticks)) = self.ticks(pod, &worker, gate, app, ctx) {
@@ -154,7 +154,7 @@ impl Kubelets {
         }
     }
 
-    /// The readiness or startup probe has reached the threshold of what it sees.
+    /// Handles the readiness or startup probe reaching its success or failure threshold.
     pub(super) fn readiness_crossed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.count_probes(pod, ctx.now + Span::nanos(1), ctx);
         let Some(worker) = self.workers.get_mut(pod) else { return };
@@ -172,22 +172,23 @@ impl Kubelets {
         }
     }
 
-    /// The liveness probe has failed often enough: the container is stopped, with its grace, and started anew.
+    /// Restarts the container, honoring its grace period, because the liveness probe reached its failure threshold.
     pub(super) fn liveness_failed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.stop_to_restart(pod, ctx);
     }
 
-    /// The pod is on its way out: liveness and startup probes stop, readiness goes on.
+    /// Stops the liveness and startup probes of a container that is being stopped. The readiness probe continues.
     pub(super) fn probe_readiness_only(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if self.workers.get(pod).is_some_and(|worker| worker.seen) {
             self.plan_probes(pod, ctx);
         }
     }
 
-    /// A probe's ticks.
+    /// Returns the spec and schedule of a probe, or `None` if the workload has no such probe.
     ///
-    /// The worker's ticker starts when the kubelet first deals with the pod, after a random part of the period: always
-    /// up to 1.21, later only if the kubelet itself is younger than a period (kubernetes PR 97126).
+    /// The probe timer starts when the kubelet first handles the pod, delayed by a random fraction of the period. Up to
+    /// 1.21 this jitter always applies. Later versions apply it only if the kubelet started less than one period ago
+    /// (kubernetes PR 97126).
     fn ticks(&self, pod: PodId, worker: &Worker, kind: Kind, app: AppId, ctx: &Ctx<'_>) -> Option<(ProbeSpec, Ticks)> {
         let spec = kind.of(&ctx.spec.apps[app])?;
         let kubelet = &self.nodes[worker.node];
@@ -205,12 +206,14 @@ impl Kubelets {
     }
 }
 
-/// From when on a probe of a container counts: not before `initialDelaySeconds` of its life.
+/// Returns when probe results begin to count: `initialDelaySeconds` after the container started, or `now` if that is
+/// later.
 fn first(worker: &Worker, probe: ProbeSpec, now: Time) -> Time {
     now.max(worker.started + probe.initial_delay)
 }
 
-/// When the threshold is crossed, if nothing changes. A probe into silence fails only after its time-out.
+/// Returns when the probe reaches its threshold if its result does not change. A probe that gets no response fails only
+/// after its timeout.
 fn due(probe: Probe, spec: ProbeSpec, ticks: Ticks, serving: Serving) -> Time {
     let threshold = if probe.sees() { spec.successes } else { spec.failures };
     let at = probe.crossing(threshold, ticks);

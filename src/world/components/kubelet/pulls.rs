@@ -1,4 +1,4 @@
-//! Images: pulled one at a time on a node, from a registry that may be slow or down.
+//! Image pulls, which run one at a time on each node. The registry can be slow or down.
 
 use super::Kubelets;
 use super::faults::Registry;
@@ -11,12 +11,12 @@ use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 
 impl Kubelets {
-    /// How the registry answers from now on. A pull under way that was begun at another pace keeps it.
+    /// Sets the state of the image registry. A new slowdown factor does not affect pulls already in progress.
     pub fn set_registry(&mut self, registry: Registry) {
         self.registry = registry;
     }
 
-    /// The container is created, once its image is there.
+    /// Starts the pod's container if its image is on the node, and otherwise queues an image pull.
     pub(super) fn get_image(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let node = worker.node;
@@ -33,7 +33,8 @@ impl Kubelets {
         }
     }
 
-    /// One pull at a time: `serializeImagePulls` is true by default (kubelet configuration).
+    /// Starts the next queued image pull. Pulls run one at a time, because `serializeImagePulls` defaults to true in
+    /// the kubelet configuration.
     fn pull_next(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         while let Some(pod) = self.nodes[node].pulls.front().copied() {
             let app = ctx.store.pods().app(pod);
@@ -55,7 +56,7 @@ impl Kubelets {
         }
     }
 
-    /// The pull is over: its pod goes on, and the next pull begins.
+    /// Completes the pod's image pull, or fails it if the registry is down, and starts the next queued pull.
     pub(super) fn pulled(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let node = worker.node;
@@ -68,7 +69,7 @@ impl Kubelets {
         self.pull_next(node, ctx);
     }
 
-    /// A pod that leaves no longer waits for its image.
+    /// Removes a deleted pod from the node's image pull queue.
     pub(super) fn leave_pulls(&mut self, node: NodeId, pod: PodId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         let first = kubelet.pulls.front() == Some(&pod);
@@ -82,9 +83,9 @@ impl Kubelets {
         ctx.spec.apps[app].image_pull == Dist::Fixed(Span::ZERO) || self.nodes[node].has_image(app)
     }
 
-    /// The registry has answered with an error (ErrImagePull): the pull is tried again after a back-off that doubles
-    /// (ImagePullBackOff). Source: `pkg/kubelet/images/image_manager.go` EnsureImageExists, whose back-off has the
-    /// bounds of the restarts' one, and waits after the first failure already.
+    /// Handles a failed image pull (ErrImagePull) by retrying with exponential backoff (ImagePullBackOff). Source:
+    /// `pkg/kubelet/images/image_manager.go` EnsureImageExists. The backoff has the same bounds as the restart backoff,
+    /// but already applies after the first failure.
     fn pull_fails(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         ctx.note(Fact::PullFailed { pod });
         let Some(worker) = self.workers.get_mut(pod) else { return };

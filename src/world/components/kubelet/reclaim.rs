@@ -1,4 +1,4 @@
-//! What is left of a pod that ended: volumes, dead containers, its sandbox, and last its object.
+//! Cleanup of a terminated pod: its volumes, dead containers and sandbox, and finally the Pod object.
 //!
 //! Source: `PodResourcesAreReclaimed` of `pkg/kubelet/kubelet_pods.go`, `pkg/kubelet/status/status_manager.go`.
 
@@ -11,19 +11,22 @@ use crate::world::ids::PodId;
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
 
-/// A pod's resources are reclaimed so long after the relist that its worker waited for; its volumes were unmounted
-/// meanwhile. Source: `pkg/kubelet/pod_workers.go` (podCache.GetNewerThan), `pkg/kubelet/kubelet.go` SyncTerminatedPod.
+/// Time for the pod worker to reclaim a pod's resources, counted from the PLEG relist that it waits for. Volumes are
+/// unmounted during that wait. Source: `pkg/kubelet/pod_workers.go` (podCache.GetNewerThan), `pkg/kubelet/kubelet.go`
+/// SyncTerminatedPod.
 const BY_WORKER: Dist = Dist::Uniform { low: Span::millis(10), high: Span::millis(100) };
-/// The same where housekeeping does. Source: `pkg/kubelet/kubelet.go` housekeepingPeriod, 2 s; volumes and cgroups first.
+/// Time to reclaim a pod's resources in versions where the housekeeping loop does it, volumes and cgroups first.
+/// Source: `pkg/kubelet/kubelet.go` housekeepingPeriod, 2 s.
 const BY_HOUSEKEEPING: Dist = Dist::Uniform { low: Span::millis(500), high: Span::secs(3) };
 
 impl Kubelets {
-    /// Volumes are unmounted, dead containers deleted.
+    /// Begins unmounting the pod's volumes and deleting its dead containers.
     pub(super) fn reclaim(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.reclaim_after(pod, Time::NEVER, ctx);
     }
 
-    /// The same, after a stop: the runtime reported the container's exit at `exit`, and the sandbox was stopped now.
+    /// Begins reclaiming the resources of a pod whose sandbox has just been stopped. `exit` is when the runtime
+    /// reported the container's exit.
     pub(super) fn reclaim_after(&mut self, pod: PodId, exit: Time, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let (node, kubelet) = (worker.node, &self.nodes[worker.node]);
@@ -35,20 +38,20 @@ impl Kubelets {
         let (from, lasting) = ctx.spec.timings.reclaim.map_or((from, by_version), |own| (ctx.now, own));
         let lasting = lasting.sample(&mut ctx.draw(Purpose::Reclaim, name, kubelet.ordinal(&worker)));
         let mut at = from + lasting;
-        // With the object gone nobody waits for it, and the sandbox is deleted in any case.
+        // If the Pod object is already removed, nothing waits for the sandbox, which is deleted in any case.
         if kubelet.behaviour().object_awaits_sandbox && !worker.gone {
             at = at.max(sandbox_deleted(kubelet, exit, ctx.now));
         }
         self.enter_until(pod, Stage::Reclaiming, at, ctx);
-        // To wait for relists and collections is no work.
+        // Time spent waiting for garbage collection and later relists does not count as container runtime load.
         self.runtime_works(node, from + lasting, ctx);
     }
 
-    /// Everything is reclaimed: the object may go.
+    /// Handles the end of resource cleanup, after which the Pod object can be removed.
     ///
-    /// Up to 1.26 the status manager looks with its batch, every 10 s (`canBeDeleted` in `syncBatch`): that is why
-    /// objects outlive their pods by up to 12 s. From 1.27 the worker's end triggers it (`podIsFinished`, kubernetes
-    /// PR 115331).
+    /// Up to 1.26 the status manager checks this in its sync every 10 s (`canBeDeleted` in `syncBatch`), so Pod objects
+    /// outlive their containers by up to 12 s. From 1.27 the pod worker triggers the removal when it finishes
+    /// (`podIsFinished`, kubernetes PR 115331).
     pub(super) fn reclaimed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if worker.gone {
@@ -63,16 +66,18 @@ impl Kubelets {
     }
 }
 
-/// When a kubelet of 1.20.0 to 1.20.2 knows that the sandbox is deleted: stopped at `stopped`, its container reported
-/// exited at `exit`.
+/// Returns when a kubelet of version 1.20.0 to 1.20.2 observes that a pod's sandbox is deleted. `exit` is when the
+/// runtime reported the container's exit, and `stopped` is when the sandbox was stopped.
 ///
-/// The relist that finds the container dead has it deleted, the next one finds it removed, and on that event the
-/// sandbox is deleted, if the status manager already has the pod as ended; the relist after that finds it gone
-/// (`syncLoopIteration`, `deletePodSandbox` and `IsPodDeleted` of `pkg/kubelet/kubelet.go`). The status comes from the
-/// worker, which was busy until the sandbox was stopped, and whose next sync needs a relist that began after that
-/// (`podCache.GetNewerThan`). So a relist between exit and stop lets the event come first: the same relist that frees
-/// the worker tells the event, and the event finds the status of a running pod. Nothing deletes the sandbox then but
-/// the collection of garbage, once a minute (kubernetes issue 97288; changelog of 1.20.3: "up to one minute").
+/// Normally this takes three PLEG relists. The first finds the container dead and triggers its deletion. The second
+/// finds it removed, and that event deletes the sandbox, provided that the status manager already shows the pod as
+/// terminated. The third finds the sandbox gone (`syncLoopIteration`, `deletePodSandbox` and `IsPodDeleted` of
+/// `pkg/kubelet/kubelet.go`).
+///
+/// The terminated status comes from the pod worker, whose next sync needs a relist that began after the sandbox was
+/// stopped (`podCache.GetNewerThan`). If a relist falls between `exit` and `stopped`, the removal event comes too early
+/// and still sees a running pod. The sandbox is then left to garbage collection, which runs once a minute (kubernetes
+/// issue 97288; changelog of 1.20.3: "up to one minute").
 fn sandbox_deleted(kubelet: &Kubelet, exit: Time, stopped: Time) -> Time {
     let died = kubelet.next_relist(exit.min(stopped));
     let removed = died + RELIST;

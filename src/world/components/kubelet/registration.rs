@@ -1,4 +1,4 @@
-//! A kubelet's Node object: registered, joined by its network, said to be Ready.
+//! Registration of the Node object and reporting of its Ready condition.
 
 use super::machine::{KubeletFlaw, REGISTER_WAIT};
 use super::worker::Stage;
@@ -9,16 +9,16 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::{ApiError, Change, NodeReady, Revision};
 
-/// Token of a registration.
+/// Request token that identifies a Node registration.
 const TOKEN_REGISTER: u32 = u32::MAX;
-/// Token of the node's status. All other tokens are pods.
+/// Request token that identifies a Node status update. Tokens other than this and `TOKEN_REGISTER` are pod ids.
 pub(super) const TOKEN_NODE: u32 = u32::MAX - 1;
 
 impl Kubelets {
-    /// An attempt to register the node; without an answer of success it is repeated.
+    /// Tries to register the Node. Failed attempts are retried with backoff.
     pub(super) fn register(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        // It asks and is refused without end; the answer is the same each time.
+        // Every attempt would be rejected, so the endless retries are not simulated.
         if kubelet.flaw == Some(KubeletFlaw::NeverRegisters) {
             return;
         }
@@ -38,7 +38,7 @@ impl Kubelets {
         ctx.after(wait, Event::Kubelet(KubeletEvent::Registers { node, incarnation }));
     }
 
-    /// The API's answer to a request of this kubelet.
+    /// Handles the API server's response to a request from this kubelet, and schedules a retry if the request failed.
     pub(super) fn answered(&mut self, node: NodeId, token: u32, result: Outcome, ctx: &mut Ctx<'_>) {
         match token {
             TOKEN_REGISTER => self.register_answered(node, result, ctx),
@@ -72,7 +72,7 @@ impl Kubelets {
 
     fn register_answered(&mut self, node: NodeId, result: Outcome, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
-        // An answer to a process that is gone, or to one registered meanwhile.
+        // Ignore the response if the kubelet process has ended or no registration is pending.
         if !kubelet.is_acting() || !std::mem::take(&mut kubelet.registering) {
             return;
         }
@@ -104,7 +104,8 @@ impl Kubelets {
         ctx.after(wait, Event::Kubelet(KubeletEvent::Joins { node, incarnation }));
     }
 
-    /// The runtime is ready, and the node with it where its pods' network is: it says so.
+    /// Marks the container runtime ready, and reports the node Ready if the CNI plugin is also configured. Pods that
+    /// were waiting for the network then start.
     pub(super) fn join(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.nodes[node].settled = true;
         if self.cni && !self.nodes[node].configured {
@@ -130,14 +131,14 @@ impl Kubelets {
         }
     }
 
-    /// The Node object as heard of: if it does not say Ready, the next status will.
+    /// Checks the Node object at revision `at`. If it is wrongly not Ready, schedules a status sync to correct it.
     pub(super) fn node_heard(&mut self, node: NodeId, at: Revision, ctx: &mut Ctx<'_>) {
         if self.node_differs(node, at, ctx) {
             self.tick_later(node, ctx);
         }
     }
 
-    /// At a status tick: the node's own status, if the API has another.
+    /// During a status sync, reports the node Ready if the Node object wrongly says otherwise.
     pub(super) fn reconcile_node(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let at = ctx.cursor(self.nodes[node].client);
         if self.node_differs(node, at, ctx) {

@@ -1,5 +1,7 @@
-//! Renewals of nodes' leases as writes of their own: only where an admission webhook is asked about them, since then
-//! each may fare differently. Elsewhere they follow from phase and period (`pulse`).
+//! Node Lease renewals simulated as individual API writes.
+//!
+//! Used only when an admission webhook intercepts Leases, since each renewal can then have a different outcome.
+//! Otherwise renewal times are computed from phase and period (`pulse`).
 
 use super::{KubeletEvent, Kubelets};
 use crate::base::{Span, Time};
@@ -9,27 +11,28 @@ use crate::world::messages::event::Event;
 use crate::world::store::Change;
 
 impl Kubelets {
-    /// A kubelet renews its node's lease from this moment on.
+    /// Starts the node's periodic Lease renewals, with the first one at `from`.
     pub fn renews(&mut self, node: NodeId, from: Time, ctx: &mut Ctx<'_>) {
         self.renews_no_more(node);
         let generation = self.nodes[node].renewals;
         ctx.at(from, Event::Kubelet(KubeletEvent::Renews { node, generation }));
     }
 
-    /// It does no longer.
+    /// Stops the node's periodic Lease renewals.
     pub fn renews_no_more(&mut self, node: NodeId) {
         self.nodes[node].renewals += 1;
     }
 
-    /// One renewal. A refused one is tried again up to five times at once, which would be refused alike, and then at the
-    /// next tick. Source: component-helpers `apimachinery/lease/controller.go`, `sync`, `retryUpdateLease`.
+    /// Sends one Lease renewal and schedules the next. A real kubelet retries a rejected renewal up to five times
+    /// immediately; those retries would be rejected too, so they are not simulated. Source: component-helpers
+    /// `apimachinery/lease/controller.go`, `sync`, `retryUpdateLease`.
     pub(super) fn renew(&mut self, node: NodeId, generation: u32, ctx: &mut Ctx<'_>) {
         let kubelet = &self.nodes[node];
         if kubelet.renewals != generation {
             return;
         }
         ctx.write(kubelet.client, Change::Renew { node }, Reply::Never);
-        // Its status follows a clock of the same period, and the API's is read each time.
+        // The node status loop has the same period, and reads the current Node from the API server each time.
         // Source: kubelet `pkg/kubelet/kubelet_node_status.go`, `syncNodeStatus`, nodeStatusUpdateFrequency.
         if self.nodes[node].is_acting() && self.node_differs(node, ctx.store.revision(), ctx) {
             self.post_node(node, ctx);

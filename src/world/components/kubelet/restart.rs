@@ -1,4 +1,4 @@
-//! A container that died, and when it is started again.
+//! Container exits, restarts and restart backoff (CrashLoopBackOff).
 
 use super::Kubelets;
 use super::worker::{Stage, Worker};
@@ -8,20 +8,20 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 
-/// First and longest restart back-off; it doubles. Source: `pkg/kubelet/kubelet.go` backOffPeriod,
-/// MaxContainerBackOff. The first restart does not wait (`kuberuntime_manager.go` doBackOff).
+/// Initial and maximum restart backoff, which doubles after each failure. Source: `pkg/kubelet/kubelet.go`
+/// backOffPeriod, MaxContainerBackOff. The first restart is immediate (`kuberuntime_manager.go` doBackOff).
 const BACKOFF: (Span, Span) = (Span::secs(10), Span::secs(300));
-/// Doublings after which the back-off is surely at its longest.
+/// Number of backoff steps after which the restart backoff has reached its maximum.
 const BACKOFFS: u8 = 6;
-/// Without a failure for this long the back-off begins anew: twice the longest. Source: client-go
+/// The restart backoff resets after this long without a failure (twice the maximum backoff). Source: client-go
 /// `util/flowcontrol/backoff.go` hasExpired.
 const BACKOFF_FORGOTTEN: Span = Span::secs(600);
-/// A worker that must wait looks again after this and up to half as much more.
+/// Interval at which a pod worker retries during a backoff, plus up to 50% jitter.
 /// Source: `pkg/kubelet/pod_workers.go` backOffPeriod, workerBackOffPeriodJitterFactor.
 const LOOK_AGAIN: Span = Span::secs(10);
 
 impl Kubelets {
-    /// An app's process has exited by itself.
+    /// Records that the pod's container process has exited without being killed by the kubelet.
     pub fn container_exited(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod).filter(|worker| worker.alive) else { return };
         worker.alive = false;
@@ -31,8 +31,8 @@ impl Kubelets {
         }
     }
 
-    /// The process that holds a pod's sandbox has died. The container shares its network and runs on; the next relist
-    /// finds the sandbox dead.
+    /// Records that the pod's sandbox (pause) process has died. The container keeps its network namespace and continues
+    /// to run until the next PLEG relist detects the dead sandbox.
     pub fn sandbox_died(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if worker.stage == Stage::Running && !worker.ends() {
@@ -41,14 +41,14 @@ impl Kubelets {
         }
     }
 
-    /// The pod leaves the endpoints, and its container is stopped, hook and grace included, for the sake of a new
-    /// sandbox. Source: `kuberuntime_manager.go` podSandboxChanged, SyncPod.
+    /// Begins replacing a dead sandbox: reports the pod not Ready and stops its container, with preStop hook and grace
+    /// period. Source: `kuberuntime_manager.go` podSandboxChanged, SyncPod.
     pub(super) fn renew_sandbox(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.stop_to_restart(pod, ctx);
         self.report(pod, ctx);
     }
 
-    /// The container is dead, by itself or killed.
+    /// Advances the pod worker after the container has exited or been killed.
     pub(super) fn exited(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let ends = worker.ends();
@@ -60,7 +60,7 @@ impl Kubelets {
             }
             Stage::Hook | Stage::Stopping if ends => self.stopped(pod, ctx),
             Stage::Hook | Stage::Stopping if worker.sandbox_dead => self.remove_sandbox(pod, ctx),
-            // The same sync that stopped it starts it again.
+            // The pod sync that stopped the container also restarts it.
             Stage::Hook | Stage::Stopping => {
                 worker.mark = ctx.now;
                 self.see_later(pod, ctx);
@@ -79,7 +79,7 @@ impl Kubelets {
         }
     }
 
-    /// The relist has found the container dead.
+    /// Handles the PLEG relist that detects a container exit: reports the pod not Ready and restarts the container.
     pub(super) fn exit_seen(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         (worker.seen, worker.ready) = (false, false);
@@ -87,7 +87,7 @@ impl Kubelets {
         self.start_again(pod, ctx);
     }
 
-    /// Starts the container again: at once after the first failure, then after a growing back-off.
+    /// Restarts the container: immediately after the first failure, and with exponential backoff after later ones.
     fn start_again(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.restarts = worker.restarts.saturating_add(1);
@@ -108,7 +108,7 @@ impl Kubelets {
 }
 
 impl Kubelets {
-    /// When the image of a pod is pulled again whose pull has just failed.
+    /// Returns when to retry the pod's image pull, which has just failed.
     pub(super) fn pull_again_at(&self, pod: PodId, ctx: &Ctx<'_>) -> Time {
         let Some(worker) = self.workers.get(pod) else { return ctx.now };
         let name = ctx.store.pods().name(pod);
@@ -119,8 +119,8 @@ impl Kubelets {
     }
 }
 
-/// When a container that died at `worker.mark` is started again: when its worker first looks after the back-off.
-/// `wait` is the time from the n-th look to the next.
+/// Returns when to restart a container that exited at `worker.mark`: at the pod worker's first retry after the backoff
+/// has expired. `wait(n)` is the interval between retry `n` and the next.
 fn restart_time(worker: &Worker, now: Time, wait: impl Fn(u64) -> Span) -> Time {
     if worker.backoffs == 0 || worker.mark.since(worker.backoff_used) > BACKOFF_FORGOTTEN {
         return now;
@@ -128,7 +128,7 @@ fn restart_time(worker: &Worker, now: Time, wait: impl Fn(u64) -> Span) -> Time 
     look_after(worker.backoffs, worker.mark, now, wait)
 }
 
-/// The worker's first look after the n-th back-off, which began at `mark`.
+/// Returns the time of the pod worker's first retry after backoff step `backoffs`, which began at `mark`, has expired.
 fn look_after(backoffs: u8, mark: Time, now: Time, wait: impl Fn(u64) -> Span) -> Time {
     let doubled = BACKOFF.0 * (1 << (backoffs.clamp(1, BACKOFFS) - 1));
     let allowed = mark + doubled.min(BACKOFF.1);

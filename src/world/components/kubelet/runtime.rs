@@ -1,4 +1,4 @@
-//! What a pod's worker has the container runtime do: heard of by those that share its disk, or its processors.
+//! Tracks when the container runtime is busy, which slows down components that share its disk or CPUs.
 
 use super::worker::Stage;
 use super::{KubeletNotice, Kubelets};
@@ -6,13 +6,13 @@ use crate::base::{Span, Time};
 use crate::world::ids::NodeId;
 use crate::world::messages::effects::{Ctx, Notice};
 
-/// To kill a container the runtime starts a process, and writes down how it went: for so long, the app's own time aside.
-/// Estimate: a run of `runc kill`, one of `runc delete`.
+/// How long the container runtime is busy killing a container, excluding the workload's own shutdown time.
+/// Estimate: one run of `runc kill` and one of `runc delete`.
 pub(super) const KILL: Span = Span::millis(50);
 
-/// Whether a stage is, all of it, an operation of the runtime that writes to its disk: sandboxes, snapshots and layers,
-/// the state of containers. Reclaiming is one in part (`Kubelets::reclaim_after`). A hook writes next to nothing, a signal a
-/// little (`KILL`).
+/// Whether the container runtime writes to disk (sandboxes, snapshots, layers, container state) throughout `stage`.
+/// `Reclaiming` does so only in part (`Kubelets::reclaim_after`). A preStop hook writes almost nothing, and a signal
+/// only a little (`KILL`).
 fn operates(stage: Stage) -> bool {
     match stage {
         Stage::Sandbox | Stage::Pulling | Stage::Starting | Stage::Removing => true,
@@ -29,7 +29,7 @@ fn operates(stage: Stage) -> bool {
 }
 
 impl Kubelets {
-    /// The worker of a pod on this node enters a stage that ends at `until`.
+    /// Records the disk and CPU load caused by a pod worker that is in `stage` until `until`.
     pub(super) fn stage_operates(&mut self, node: NodeId, stage: Stage, until: Time, ctx: &mut Ctx<'_>) {
         if operates(stage) {
             self.runtime_works(node, until, ctx);
@@ -39,8 +39,8 @@ impl Kubelets {
         }
     }
 
-    /// The runtime is at work until then. What it was asked for it ends, whether or not the kubelet still waits: the
-    /// worker has turned to its pod's end, or the kubelet's process has.
+    /// Marks the node's container runtime busy until `until`. The runtime completes an operation even if the pod is
+    /// deleted or the kubelet exits in the meantime.
     pub(super) fn runtime_works(&mut self, node: NodeId, until: Time, ctx: &mut Ctx<'_>) {
         if self.share_processors {
             ctx.notify(Notice::Kubelet(KubeletNotice::ProcessorsWork(until)));
@@ -52,7 +52,7 @@ impl Kubelets {
         }
     }
 
-    /// The runtime ends with its machine.
+    /// Ends the container runtime's busy period because the machine is off.
     pub(super) fn runtime_ends(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         if kubelet.works_until > ctx.now {

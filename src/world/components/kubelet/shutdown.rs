@@ -1,7 +1,7 @@
-//! Graceful node shutdown: a kubelet that hears of it says so of its node, and stops its pods before the machine goes.
+//! Graceful node shutdown: the kubelet reports its node NotReady and terminates its pods before the machine powers off.
 //!
-//! Source: `pkg/kubelet/nodeshutdown/nodeshutdown_manager.go`. Simplifications: the pods are deleted, where a real kubelet
-//! marks them as failed, which their controllers take for the same; critical ones go with the machine.
+//! Source: `pkg/kubelet/nodeshutdown/nodeshutdown_manager.go`. Simplifications: pods are deleted rather than marked
+//! Failed, which their controllers treat the same way, and critical pods run until the machine shuts down.
 
 use super::{KubeletNotice, Kubelets};
 use crate::world::ids::{NodeId, PodId};
@@ -9,7 +9,8 @@ use crate::world::messages::effects::{Ctx, Notice, Reply};
 use crate::world::store::{Change, NodeReady};
 
 impl Kubelets {
-    /// The machine was told to stop.
+    /// Begins graceful node shutdown. A kubelet that has not synced or cannot reach the API server does not delay the
+    /// shutdown.
     pub fn shuts_down(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         if !kubelet.synced() || !kubelet.served {
@@ -28,7 +29,7 @@ impl Kubelets {
         self.may_go(node, ctx);
     }
 
-    /// Tells the machine to go once no pod keeps it.
+    /// During graceful node shutdown, lets the machine proceed once no non-critical pod is still running.
     pub(super) fn may_go(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let keeps = |pod: &PodId| self.delays_shutdown(*pod, ctx);
         if self.nodes[node].leaving && !self.nodes[node].pods.iter().any(keeps) {

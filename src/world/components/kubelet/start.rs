@@ -1,7 +1,7 @@
-//! Start-up of a pod: worker, sandbox, image (`pulls`), container.
+//! Pod startup: pod worker, sandbox, image pull (`pulls`), container.
 //!
-//! In this order in `pkg/kubelet/kuberuntime/kuberuntime_manager.go` (SyncPod, startContainer): the sandbox comes before
-//! the image, so a node that pulls one image at a time has the sandboxes of the waiting pods already.
+//! The order follows `pkg/kubelet/kuberuntime/kuberuntime_manager.go` (SyncPod, startContainer). The sandbox is created
+//! before the image is pulled, so pods queued for an image pull already have their sandboxes.
 
 use super::worker::{Stage, Worker};
 use super::{KubeletEvent, KubeletNotice, Kubelets};
@@ -15,7 +15,7 @@ use crate::world::spec::Health;
 use crate::world::store::PodObject;
 
 impl Kubelets {
-    /// A pod bound to this node, heard of for the first time.
+    /// Creates a pod worker for a newly observed pod that is bound to this node.
     pub(super) fn adopt(&mut self, node: NodeId, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let balancer = ctx.spec.apps[object.app].balancer.as_ref();
         let gated = balancer.is_some_and(|balancer| balancer.readiness_gate) && !object.ready;
@@ -25,7 +25,8 @@ impl Kubelets {
         self.enter_for(pod, Stage::Waiting, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
     }
 
-    /// A pod whose deletion was asked for before it was heard of: nothing of it is made, its object goes at once.
+    /// Handles a pod that is already terminating when first observed: nothing is started, and the Pod object is removed
+    /// immediately.
     pub(super) fn refuse(&mut self, node: NodeId, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let mut worker = Worker::new(node, object, ctx.now);
         worker.deleting = true;
@@ -34,10 +35,11 @@ impl Kubelets {
         self.done(pod, ctx);
     }
 
-    /// The worker acts. Its first sync posts a status (ContainerCreating), which costs the API client a write.
+    /// Runs the pod worker's first sync: reports the ContainerCreating status (one API write) and begins creating the
+    /// sandbox.
     ///
-    /// On a node whose network is not there yet only pods of the host's network start (`pkg/kubelet/kubelet.go` syncPod,
-    /// NetworkNotReadyErrorMsg); the others' workers try again once it is.
+    /// Until the node's pod network is ready, only `hostNetwork` pods start (`pkg/kubelet/kubelet.go` syncPod,
+    /// NetworkNotReadyErrorMsg). Other pods are retried once it is ready.
     pub(super) fn make_sandbox(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
@@ -53,11 +55,13 @@ impl Kubelets {
             }
             return;
         }
-        // `pkg/kubelet/volumemanager` WaitForAttachAndMount: without end, a try every two minutes and a bit.
+        // Wait for the volume to be attached. `pkg/kubelet/volumemanager` WaitForAttachAndMount retries forever, at
+        // intervals of just over two minutes.
         if ctx.store.volume_of(pod).is_some_and(|volume| ctx.store.volume(volume).attached != Some(worker.node)) {
             return;
         }
-        // `pkg/volume/local` SetUpAt: a path that went with a wiped disk does not exist, however often it is tried.
+        // A local volume's path no longer exists after a disk wipe, so every mount attempt fails (`pkg/volume/local`
+        // SetUpAt).
         if ctx.store.local_volume(pod).is_some_and(|volume| self.nodes[worker.node].wiped >= Some(volume.made)) {
             return;
         }
@@ -65,7 +69,7 @@ impl Kubelets {
         self.enter_for(pod, Stage::Sandbox, ctx.spec.timings.sandbox, Purpose::Sandbox, ctx);
     }
 
-    /// A volume is attached to the node: the pods that waited for it go on.
+    /// Resumes the startup of pods that were waiting for `volume` to be attached to the node.
     pub(super) fn volume_came(&mut self, node: NodeId, volume: VolumeId, ctx: &mut Ctx<'_>) {
         let waits = |pod: &PodId| {
             let waiting = self.workers.get(*pod).is_some_and(|worker| worker.stage == Stage::Waiting);
@@ -77,7 +81,7 @@ impl Kubelets {
         }
     }
 
-    /// The pod has its address; next comes its image.
+    /// Records that the sandbox exists and the pod has an IP address, then proceeds to the image pull.
     pub(super) fn sandbox_made(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.sandbox = true;
@@ -85,12 +89,12 @@ impl Kubelets {
         self.get_image(pod, ctx);
     }
 
-    /// The container is created.
+    /// Begins creating the pod's container.
     pub(super) fn start_container(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.enter_for(pod, Stage::Starting, ctx.spec.timings.container_start, Purpose::ContainerStart, ctx);
     }
 
-    /// The container runs; the next relist will see that.
+    /// Records that the container is running. The kubelet detects this at the next PLEG relist.
     pub(super) fn container_started(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.enter(Stage::Running);
@@ -104,7 +108,7 @@ impl Kubelets {
         self.see_later(pod, ctx);
     }
 
-    /// The next relist of the PLEG looks at this pod.
+    /// Schedules a check of this pod's container state at the next PLEG relist.
     pub(super) fn see_later(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let kubelet = &self.nodes[worker.node];

@@ -1,4 +1,5 @@
-//! What the kubelet tells the API of its pods: at once when it changes, and again with the status manager's batch.
+//! Pod status updates to the API server: sent immediately on a change, and retried in the status manager's periodic
+//! sync.
 
 use super::registration::TOKEN_NODE;
 use super::worker::Stage;
@@ -10,7 +11,7 @@ use crate::world::messages::event::Event;
 use crate::world::store::{Change, PodObject};
 
 impl Kubelets {
-    /// A relist of the PLEG has found the container running, or dead. Its status follows.
+    /// Handles a PLEG relist that finds the pod's container started or exited, and reports the new status.
     pub(super) fn relisted(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if worker.sandbox_dead && worker.stage == Stage::Running {
@@ -27,7 +28,7 @@ impl Kubelets {
         }
     }
 
-    /// Posts the pod's status, if it is another than last posted (the status manager's immediate channel,
+    /// Sends the pod's status if it differs from the last one sent (the status manager's immediate channel,
     /// `pkg/kubelet/status/status_manager.go`).
     pub(super) fn report(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if self.workers.get(pod).is_some_and(|worker| worker.posted != worker.status()) {
@@ -35,7 +36,7 @@ impl Kubelets {
         }
     }
 
-    /// Posts the pod's status; while no write is stored it waits.
+    /// Sends the pod's status to the API server, or marks it as pending if API writes currently fail.
     pub(super) fn post(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod).filter(|worker| !worker.gone) else { return };
         let (node, (phase, ready)) = (worker.node, worker.status());
@@ -48,7 +49,7 @@ impl Kubelets {
         }
     }
 
-    /// Asks the API to let the object go (delete with grace 0).
+    /// Removes the Pod object by deleting it with a grace period of 0.
     pub(super) fn remove_object(&mut self, node: NodeId, pod: PodId, ctx: &mut Ctx<'_>) {
         if !self.nodes[node].served {
             return self.tick_later(node, ctx);
@@ -57,8 +58,9 @@ impl Kubelets {
         ctx.write(self.nodes[node].client, Change::RemovePod { pod }, reply);
     }
 
-    /// The API's status of a pod was heard: if somebody else has changed it (the node lifecycle controller marks all
-    /// pods of a lost node), the next batch puts it right (`needsReconcile` of the status manager).
+    /// Compares the observed pod status with the last one sent. If another client changed it (the node lifecycle
+    /// controller marks all pods of a lost node not Ready), the next periodic sync corrects it (`needsReconcile` of the
+    /// status manager).
     pub(super) fn compare(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod).filter(|_| !object.gone) else { return };
         if worker.gated && object.ready {
@@ -76,7 +78,7 @@ impl Kubelets {
         }
     }
 
-    /// Somebody has opened the pod's readiness gate, and it is Ready since.
+    /// Records that the pod's readiness gate has been satisfied and the Pod object is now Ready.
     fn gate_opened(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         (worker.gated, worker.posted, worker.echoed) = (false, (object.phase, object.ready), true);
@@ -84,7 +86,8 @@ impl Kubelets {
         self.workers.rest(pod, &ctx.spec.apps[object.app], ctx.now);
     }
 
-    /// There is something to do at the status manager's next batch.
+    /// Schedules the status manager's next periodic sync, unless it is already scheduled or the kubelet cannot write to
+    /// the API server.
     pub(super) fn tick_later(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let kubelet = &mut self.nodes[node];
         if kubelet.is_acting() && kubelet.served && !std::mem::replace(&mut kubelet.tick_due, true) {
@@ -93,7 +96,7 @@ impl Kubelets {
         }
     }
 
-    /// The node's status no longer names the volumes of pods that are gone: only then are they detached.
+    /// Removes volumes that no pod uses any longer from the Node's `volumesInUse`, which allows them to be detached.
     /// Source: `pkg/kubelet/nodestatus/setters.go` VolumesInUse.
     fn lets_volumes_go(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let of_pods = |pods: &[PodId], volume| pods.iter().any(|pod| ctx.store.volume_of(*pod) == Some(volume));
@@ -109,7 +112,8 @@ impl Kubelets {
         }
     }
 
-    /// The status manager's batch: statuses that the API does not have, and objects that may go.
+    /// Runs the status manager's periodic sync: sends statuses that the API server lacks, and removes the Pod objects
+    /// of fully terminated pods.
     pub(super) fn status_tick(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.nodes[node].tick_due = false;
         if !self.nodes[node].served {

@@ -1,4 +1,4 @@
-//! Deletion of a pod: worker, preStop hook, SIGTERM, SIGKILL, sandbox.
+//! Pod termination: preStop hook, SIGTERM, SIGKILL and sandbox removal.
 //!
 //! Source: `pkg/kubelet/kuberuntime/kuberuntime_container.go` (killContainer), `pkg/kubelet/status/status_manager.go`.
 
@@ -14,19 +14,20 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::PreStopKind;
 use crate::world::store::PodObject;
 
-/// A container gets at least this long from SIGTERM to SIGKILL, however much of its grace the hook used up.
+/// Minimum time from SIGTERM to SIGKILL, even if the preStop hook used up the whole grace period.
 /// Source: `kuberuntime_container.go` minimumGracePeriodInSeconds.
 const MIN_GRACE: Span = Span::secs(2);
-/// What a pod without any grace gets. Source: `pkg/kubelet/pod_workers.go` calculateEffectiveGracePeriod.
+/// Effective grace period of a pod whose grace period is zero.
+/// Source: `pkg/kubelet/pod_workers.go` calculateEffectiveGracePeriod.
 const LEAST_GRACE: Span = Span::secs(1);
-/// Start of the process that an exec hook runs, through the runtime. Estimate.
+/// Time for the container runtime to start the process of an exec preStop hook. Estimate.
 const HOOK_START: Dist = Dist::Uniform { low: Span::millis(30), high: Span::millis(150) };
-/// From a process's exit until the runtime reports its container as exited: containerd first lets the shim delete the
-/// task (`pkg/cri/server/events.go` handleContainerExit, containerd 1.6). Estimate: a run of `runc delete`.
+/// Delay from a process's exit until the runtime reports the container as exited: containerd first has the shim delete
+/// the task (`pkg/cri/server/events.go` handleContainerExit, containerd 1.6). Estimate: one run of `runc delete`.
 const EXIT_REPORT: Dist = Dist::Uniform { low: Span::millis(20), high: Span::millis(80) };
 
 impl Kubelets {
-    /// The API says that this pod is to go.
+    /// Handles an observed `deletionTimestamp`: begins terminating the pod, or shortens a termination in progress.
     pub(super) fn deletion_heard(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if worker.ends() {
@@ -39,7 +40,7 @@ impl Kubelets {
         worker.set_grace(object.grace);
         let (node, stage) = (worker.node, worker.stage);
         match stage {
-            // Nothing of it runs yet.
+            // Nothing has been created for the pod yet.
             Stage::Waiting => self.done(pod, ctx),
             Stage::Sandbox | Stage::Starting => self.remove_sandbox(pod, ctx),
             Stage::Pulling => {
@@ -47,14 +48,16 @@ impl Kubelets {
                 self.leave_pulls(node, pod, ctx);
             }
             Stage::Running | Stage::Exited | Stage::Backoff => self.tell_worker(pod, ctx),
-            // Being stopped by a probe's failure: it is not started again.
+            // The container is already stopping for a restart, such as after a probe failure. It will not be restarted
+            // now.
             Stage::Hook | Stage::Stopping => self.probe_readiness_only(pod, ctx),
             Stage::Told | Stage::Removing | Stage::Reclaiming | Stage::Done => {}
         }
     }
 
-    /// The object is gone. What still runs was removed by force (grace 0, or pod garbage collection), or is unknown to an
-    /// etcd that was put back: it stops as after any deletion, or, up to 1.21, with the shortest grace and no hook.
+    /// Handles the removal of the Pod object. A container can still be running if the pod was force-deleted (grace
+    /// period 0, or pod garbage collection) or is missing from a restored etcd backup. It is terminated as after a
+    /// normal deletion or, up to 1.21, with the minimum grace period and no preStop hook.
     pub(super) fn object_gone(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if worker.gone {
@@ -87,7 +90,8 @@ impl Kubelets {
         }
     }
 
-    /// A later deletion shortens the grace, where the version hears of it during a stop. A forced one always does.
+    /// Shortens the grace period after a second deletion. Once the container is stopping, this takes effect only if the
+    /// kubelet version supports it or the Pod object was removed by force.
     fn shorten(&mut self, pod: PodId, grace: Span, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let heard =
@@ -120,13 +124,13 @@ impl Kubelets {
         }
     }
 
-    /// The worker will act on the end of its pod.
+    /// Schedules the pod worker to begin terminating the pod, and stops its liveness and startup probes.
     pub(super) fn tell_worker(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.enter_for(pod, Stage::Told, ctx.spec.timings.pod_worker, Purpose::PodWorker, ctx);
         self.probe_readiness_only(pod, ctx);
     }
 
-    /// The worker stops the container: the hook first.
+    /// Begins stopping the container: runs the preStop hook if there is one, and otherwise sends SIGTERM.
     pub(super) fn begin_stop(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if !worker.alive {
@@ -144,7 +148,8 @@ impl Kubelets {
         }
     }
 
-    /// A failed probe stops the container, hook and grace included, to start it anew.
+    /// Stops the container, with preStop hook and grace period, in order to restart it (for example after a failed
+    /// probe).
     pub(super) fn stop_to_restart(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let app = ctx.store.pods().app(pod);
         if let Some(worker) = self.workers.get_mut(pod) {
@@ -154,7 +159,8 @@ impl Kubelets {
         self.probe_readiness_only(pod, ctx);
     }
 
-    /// The hook has ended, or used up the grace. Its time counts in whole seconds, rounded down.
+    /// Sends SIGTERM after the preStop hook has finished or used up the grace period. The hook's duration, rounded down
+    /// to whole seconds, is deducted from the grace period.
     pub(super) fn hook_over(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let used = ctx.now.since(worker.mark);
@@ -173,7 +179,7 @@ impl Kubelets {
         self.enter_until(pod, Stage::Stopping, ctx.now + left, ctx);
     }
 
-    /// SIGKILL.
+    /// Sends SIGKILL because the grace period has expired.
     pub(super) fn grace_over(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.alive = false;
@@ -182,7 +188,7 @@ impl Kubelets {
         self.exited(pod, ctx);
     }
 
-    /// A container that was to stop has: the sandbox follows in the same sync of the worker.
+    /// Handles the exit of a terminating pod's container: the sandbox is removed in the same pod worker sync.
     pub(super) fn stopped(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.remove_sandbox(pod, ctx);
         let Some(worker) = self.workers.get(pod) else { return };
@@ -194,7 +200,7 @@ impl Kubelets {
         }
     }
 
-    /// No process is left: the sandbox is removed.
+    /// Begins removing the sandbox of a pod that has no running container.
     pub(super) fn remove_sandbox(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.mark = Time::NEVER;
@@ -202,11 +208,11 @@ impl Kubelets {
         self.enter_for(pod, Stage::Removing, ctx.spec.timings.sandbox_removal, Purpose::SandboxRemoval, ctx);
     }
 
-    /// The pod's address is silent from now on.
+    /// Handles the end of sandbox removal, after which the pod's IP address no longer responds.
     ///
-    /// Its worker was busy until now, and its next sync needs a relist that began after that (`podCache.GetNewerThan`,
-    /// `pkg/kubelet/pod_workers.go`): so the status follows by up to a second. From 1.27 the worker asks the runtime
-    /// itself and posts at once (SyncTerminatingPod, kubernetes PR 115331).
+    /// The status update follows up to a second later, because the pod worker's next sync needs a PLEG relist that
+    /// began after the removal (`podCache.GetNewerThan`, `pkg/kubelet/pod_workers.go`). From 1.27 the pod worker
+    /// queries the runtime directly and reports immediately (SyncTerminatingPod, kubernetes PR 115331).
     pub(super) fn sandbox_removed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if std::mem::take(&mut worker.sandbox) {
@@ -228,7 +234,7 @@ impl Kubelets {
         self.may_go(node, ctx);
     }
 
-    /// A pod of which nothing was made: its object goes at once.
+    /// Finishes a deleted pod for which nothing was created, and removes its Pod object immediately.
     pub(super) fn done(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.enter(Stage::Done);
@@ -236,7 +242,7 @@ impl Kubelets {
         self.remove_object(node, pod, ctx);
     }
 
-    /// The kubelet knows nothing of the pod any longer.
+    /// Drops all of the kubelet's state for the pod.
     pub(super) fn forget(&mut self, pod: PodId) {
         if let Some(worker) = self.workers.get(pod) {
             self.nodes[worker.node].pods.retain(|other| *other != pod);
@@ -244,7 +250,7 @@ impl Kubelets {
         }
     }
 
-    /// How long the preStop hook takes, unless the grace ends first.
+    /// Returns how long the preStop hook runs if the grace period does not cut it short.
     fn hook(&self, pod: PodId, ctx: &Ctx<'_>) -> Span {
         let (pods, name) = (ctx.store.pods(), ctx.store.pods().name(pod));
         let app = &ctx.spec.apps[pods.app(pod)];

@@ -1,104 +1,105 @@
-//! What a kubelet knows of one pod of its node.
+//! The kubelet's per-pod state (the pod worker).
 
 use super::probes::Probe;
 use crate::base::{Span, Time};
 use crate::world::ids::NodeId;
 use crate::world::store::{Phase, PodObject};
 
-/// Where a pod's worker stands. Whether process and sandbox exist is said by `Worker::alive` and `Worker::sandbox`.
+/// The lifecycle stage of a pod worker. `Worker::alive` and `Worker::sandbox` track separately whether the container
+/// process and the sandbox exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// Heard of; its worker is about to act.
+    /// The kubelet has observed the pod but has not begun to create its sandbox.
     Waiting,
-    /// Its sandbox is being made.
+    /// The pod sandbox is being created.
     Sandbox,
-    /// Its image is being pulled, or waits for its turn.
+    /// The image is being pulled, or the pull is queued.
     Pulling,
-    /// Its container is being made.
+    /// The container is being created.
     Starting,
-    /// Its container was started.
+    /// The container has been started.
     Running,
-    /// Its container is dead, and the kubelet has not seen that yet. `mark`: when it died.
+    /// The container has exited, but the kubelet has not detected it yet. `Worker::mark` is the exit time.
     Exited,
-    /// Its container waits to be restarted, or its image to be pulled again. `mark`: when it died, or the pull failed.
+    /// The container restart or image pull is in backoff. `Worker::mark` is the time of the exit or failed pull.
     Backoff,
-    /// Its end was heard of; its worker is about to act.
+    /// The kubelet has observed the pod's deletion, and the pod worker is about to stop the container.
     Told,
-    /// The preStop hook runs. `mark`: since when.
+    /// The preStop hook is running. `Worker::mark` is its start time.
     Hook,
-    /// SIGTERM was sent. `mark`: when SIGKILL follows.
+    /// SIGTERM has been sent. `Worker::mark` is when SIGKILL is due.
     Stopping,
-    /// No process is left; its sandbox is being removed. `mark`: when the runtime reports the exit, if that is to come.
+    /// No container is running, and the sandbox is being removed. `Worker::mark` is when the runtime reports the
+    /// container's exit, or `Time::NEVER` if no report is pending.
     Removing,
-    /// Its sandbox is gone; volumes and dead containers are being cleaned up.
+    /// The sandbox is gone, and volumes and dead containers are being cleaned up.
     Reclaiming,
-    /// Nothing is left but its object.
+    /// Cleanup is complete; only the Pod object remains to be removed.
     Done,
 }
 
-/// One pod's worker: at most 104 bytes.
+/// The kubelet's state for one pod. At most 104 bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Worker {
-    /// The kubelet's node.
+    /// The node that runs the pod.
     pub(super) node: NodeId,
-    /// Only a stage event of this generation counts.
+    /// Current generation of stage events. Events with another generation are stale and ignored.
     pub(super) generation: u32,
-    /// Only a probe event of this generation counts.
+    /// Current generation of probe events. Events with another generation are stale and ignored.
     pub(super) probe_generation: u32,
-    /// Grace of the stop under way, milliseconds.
+    /// Grace period of the termination in progress, in milliseconds.
     pub(super) grace_ms: u32,
-    /// When the kubelet first dealt with the pod: its probes' clocks start then.
+    /// When the current kubelet process first handled the pod. Probe timers start at this time.
     pub(super) added: Time,
     /// When the container was last started.
     pub(super) started: Time,
-    /// See the stages.
+    /// A timestamp whose meaning depends on the stage; see the variants of `Stage`.
     pub(super) mark: Time,
-    /// When the restart back-off was last used.
+    /// When the restart backoff was last applied. Used to decide whether the backoff has expired.
     pub(super) backoff_used: Time,
-    /// The startup probe, until it has passed; the readiness probe after that.
+    /// State of the startup probe until it has passed, and of the readiness probe after that.
     pub(super) readiness: Probe,
-    /// The liveness probe.
     pub(super) liveness: Probe,
-    /// How often the restart back-off was used, one above the power of two it stands at; 0 before the first failure.
+    /// Current restart backoff step: the delay is the initial backoff times `2^(backoffs - 1)`. 0 before the first
+    /// failure.
     pub(super) backoffs: u8,
-    /// Pulls of its image that failed.
+    /// Number of failed image pulls.
     pub(super) failed_pulls: u8,
-    /// Restarts of the container.
+    /// The container's restart count.
     pub(super) restarts: u16,
-    /// Where the worker stands.
     pub(super) stage: Stage,
-    /// What was last posted, or read from the API before anything was.
+    /// The pod phase and readiness last sent to the API server. Initially the values read from the Pod object.
     pub(super) posted: (Phase, bool),
-    /// That post did not reach the API.
+    /// Whether the last status update did not reach the API server and must be sent again.
     pub(super) unposted: bool,
-    /// The API was heard to say what was last posted.
+    /// Whether the watch has confirmed the last status update.
     pub(super) echoed: bool,
-    /// The process exists.
+    /// Whether the container process is running.
     pub(super) alive: bool,
-    /// The sandbox exists.
+    /// Whether the pod sandbox exists.
     pub(super) sandbox: bool,
-    /// The kubelet has seen the container run.
+    /// Whether a PLEG relist has observed the container running.
     pub(super) seen: bool,
-    /// The startup probe has passed, or there is none.
+    /// Whether the startup probe has passed. Also true if there is no startup probe.
     pub(super) passed: bool,
-    /// The container counts as ready.
+    /// Whether the kubelet considers the container ready.
     pub(super) ready: bool,
-    /// The pod has been Running: it is never Pending again.
+    /// Whether the pod has reached the Running phase. It never returns to Pending.
     pub(super) ran: bool,
-    /// Its deletion was heard of.
+    /// Whether the kubelet has observed the pod's `deletionTimestamp`.
     pub(super) deleting: bool,
-    /// Its object is gone.
+    /// Whether the kubelet has observed that the Pod object was removed.
     pub(super) gone: bool,
-    /// Its sandbox has died, and is made anew when its container has ended.
+    /// Whether the sandbox has died. It is recreated after the container has stopped.
     pub(super) sandbox_dead: bool,
-    /// A readiness gate keeps it from being Ready.
+    /// Whether a readiness gate is keeping the pod from being Ready.
     pub(super) gated: bool,
-    /// The scenario says that this pod never becomes Ready.
+    /// Whether the scenario specifies that this pod never becomes Ready.
     pub(super) unhealthy: bool,
 }
 
 impl Worker {
-    /// The worker of a pod just heard of.
+    /// Creates the worker for a pod that the kubelet has just observed.
     pub(super) fn new(node: NodeId, object: &PodObject, now: Time) -> Worker {
         let (posted, ran) = ((object.phase, object.ready), object.phase == Phase::Running);
         Worker { posted, ran, ..Worker::idle(node, now) }
@@ -137,7 +138,7 @@ impl Worker {
         }
     }
 
-    /// The worker of a pod that has been running and ready since long before the run.
+    /// Creates the worker for a pod that has been running and Ready since long before the run began.
     pub(super) const fn long_running(node: NodeId) -> Worker {
         Worker {
             stage: Stage::Running,
@@ -154,7 +155,7 @@ impl Worker {
         }
     }
 
-    /// What the API should say: phase and readiness.
+    /// Returns the pod phase and readiness that the kubelet should report to the API server.
     pub(super) fn status(&self) -> (Phase, bool) {
         let phase = if self.ran { Phase::Running } else { Phase::Pending };
         match self.ready && self.seen && !self.resets() && !self.unhealthy {
@@ -162,36 +163,36 @@ impl Worker {
             ready => (phase, ready),
         }
     }
-    /// Whether its sandbox is known to have died: without a sandbox the pod has no address, so it is no endpoint.
-    /// Source: `pkg/kubelet/kubelet_pods.go`, generateAPIPodStatus.
+    /// Whether the pod is being stopped because its sandbox died. Without a sandbox the pod has no IP address, so it is
+    /// not an endpoint. Source: `pkg/kubelet/kubelet_pods.go`, generateAPIPodStatus.
     fn resets(&self) -> bool {
         self.sandbox_dead && matches!(self.stage, Stage::Hook | Stage::Stopping | Stage::Removing)
     }
-    /// Whether it is on its way out.
+    /// Whether the pod is being deleted or its Pod object is already removed.
     pub(super) fn ends(&self) -> bool {
         self.deleting || self.gone
     }
-    /// Grace of the stop under way.
+    /// Returns the grace period of the termination in progress.
     pub(super) fn grace(&self) -> Span {
         Span::millis(u64::from(self.grace_ms))
     }
-    /// Sets the grace, rounded down to milliseconds; the API has whole seconds.
+    /// Sets the termination grace period, rounded down to milliseconds. The API itself uses whole seconds.
     pub(super) fn set_grace(&mut self, grace: Span) {
         self.grace_ms = grace.as_millis_u32();
     }
-    /// Enters a stage; a stage event still pending no longer counts. Returns the generation of the new one.
+    /// Moves to `stage` and invalidates any pending stage event. Returns the generation for the next stage event.
     pub(super) fn enter(&mut self, stage: Stage) -> u32 {
         self.stage = stage;
         self.generation = self.generation.wrapping_add(1);
         self.generation
     }
-    /// What counts only while a container stops or waits is forgotten while one runs.
+    /// If the container is running normally, resets the fields that only matter during termination or backoff.
     pub(super) fn forget_stops(&mut self) {
         if self.stage == Stage::Running && !self.ends() {
             (self.mark, self.grace_ms) = (Time::ZERO, 0);
         }
     }
-    /// No pending event of this worker counts any longer.
+    /// Invalidates all pending stage and probe events of this pod worker.
     pub(super) fn forget_events(&mut self) {
         self.generation = self.generation.wrapping_add(1);
         self.probe_generation = self.probe_generation.wrapping_add(1);

@@ -1,7 +1,7 @@
-//! All pods' workers. Most of them rest: their pods run, are ready, and the API says so.
+//! Storage for all pod workers.
 //!
-//! Of a worker that rests so little is kept that nothing is lost: it is put to rest only if what is kept makes the same
-//! worker again.
+//! Most workers are idle ("resting"): the pod is running and Ready, and the API server has that status. These are
+//! stored in a compact form, but only if the full worker can be rebuilt from it without loss.
 
 use super::probes::Probe;
 use super::worker::Worker;
@@ -9,20 +9,21 @@ use crate::base::{IdSet, IdVec, Pool, Span, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::spec::AppSpec;
 
-/// All workers.
+/// The pod workers of all nodes, indexed by pod.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Workers {
-    /// Where each pod's worker is; see [`Place`].
+    /// Encoded storage location of each pod's worker; see [`Place`].
     places: IdVec<PodId, u32>,
     busy: Pool<Worker>,
     resting: Pool<Resting>,
-    /// Whose worker rests: a kubelet that lists asks that of all its pods.
+    /// Pods whose worker is idle and stored compactly. Kept as a set because a relist checks this for every pod on a
+    /// node.
     at_rest: IdSet<PodId>,
-    /// Nobody rests. For tests: outcomes must be the same.
+    /// Disables compaction of idle workers. Tests use this to check that compaction does not change results.
     restless: bool,
 }
 
-/// Where a pod's worker is.
+/// Where a pod's worker is stored: nowhere, or at an index in the `busy` or `resting` pool.
 #[derive(Clone, Copy, Debug)]
 enum Place {
     Nowhere,
@@ -30,12 +31,12 @@ enum Place {
     Resting(u32),
 }
 
-/// Marks, in the table of places, that there is no worker.
+/// Value in `Workers::places` for a pod that has no worker.
 const NOWHERE: u32 = u32::MAX;
-/// Marks there that the worker rests.
+/// Bit in a `Workers::places` entry that marks an index into the `resting` pool.
 const RESTS: u32 = 1 << 31;
 
-/// What is kept of a worker that rests: 16 bytes.
+/// Compact form (16 bytes) of an idle pod worker.
 #[derive(Clone, Copy, Debug)]
 struct Resting {
     added: Time,
@@ -45,7 +46,7 @@ struct Resting {
 }
 
 impl Workers {
-    /// A pod's worker. Always inlined: most callers need a field or two of it.
+    /// Returns a copy of the pod's worker. Always inlined, because most callers need only one or two fields.
     #[inline(always)]
     pub(super) fn get(&self, pod: PodId) -> Option<Worker> {
         match self.place(pod) {
@@ -55,17 +56,16 @@ impl Workers {
         }
     }
 
-    /// Whether a pod has a worker.
     pub(super) fn has(&self, pod: PodId) -> bool {
         !matches!(self.place(pod), Place::Nowhere)
     }
 
-    /// Whether it has one that rests.
+    /// Whether the pod's worker is idle and stored in compact form.
     pub(super) fn rests(&self, pod: PodId) -> bool {
         self.at_rest.contains(pod)
     }
 
-    /// A pod's worker, to change.
+    /// Returns the pod's worker for modification, expanding it from the compact form if necessary.
     #[inline]
     pub(super) fn get_mut(&mut self, pod: PodId) -> Option<&mut Worker> {
         let place = match self.place(pod) {
@@ -76,7 +76,7 @@ impl Workers {
         Some(&mut self.busy[place])
     }
 
-    /// The worker that rests at this place is busy again; where.
+    /// Expands the compact worker at `place` into a full one, and returns its index in the `busy` pool.
     #[inline(never)]
     fn rouse(&mut self, pod: PodId, place: u32) -> u32 {
         self.resting.free(place);
@@ -91,7 +91,7 @@ impl Workers {
         *self.places.entry(pod, NOWHERE) = self.busy.put(worker);
     }
 
-    /// Takes a pod's worker out.
+    /// Removes the pod's worker, if it has one.
     pub(super) fn remove(&mut self, pod: PodId) {
         match self.place(pod) {
             Place::Nowhere => return,
@@ -102,7 +102,8 @@ impl Workers {
         self.at_rest.set(pod, false);
     }
 
-    /// A worker may have nothing more to do until something changes; its pod is of this app.
+    /// Stores the pod's worker in compact form if it is idle and no information would be lost. `app` is the pod's
+    /// workload.
     pub(super) fn rest(&mut self, pod: PodId, app: &AppSpec, now: Time) {
         let Place::Busy(place) = self.place(pod) else { return };
         if self.restless {
@@ -115,7 +116,7 @@ impl Workers {
         }
     }
 
-    /// Nobody rests from now on.
+    /// Expands all compact workers and disables further compaction.
     #[cfg(test)]
     pub(super) fn wake(&mut self) {
         self.restless = true;
@@ -133,17 +134,17 @@ impl Workers {
 }
 
 impl Resting {
-    /// What is kept of a worker, if that is enough.
+    /// Returns the compact form of `worker`, or `None` if that would lose relevant state.
     fn of(worker: &Worker, app: &AppSpec, now: Time) -> Option<Resting> {
         let mut calm = worker.clone();
         calm.forget_stops();
-        // When it was started delays the first probes only.
+        // The container's start time only matters until the initial delays of its probes have passed.
         let delays = [app.startup, app.readiness, app.liveness].into_iter().flatten().map(|probe| probe.initial_delay);
         if worker.started + delays.max().unwrap_or(Span::ZERO) <= now {
             calm.started = Time::ZERO;
         }
         calm.readiness = settled(worker.readiness, app.readiness.map(|probe| probe.successes), now);
-        // That a container was found alive before it is found dead makes no difference.
+        // The number of past liveness successes has no effect on when the probe reaches its failure threshold.
         calm.liveness = settled(worker.liveness, app.liveness.map(|_| 0), now);
         let resting = Resting {
             added: worker.added,
@@ -165,8 +166,8 @@ impl Resting {
     }
 }
 
-/// A probe that has found success often enough goes on from there, however often that was; one that the app does not
-/// have finds nothing.
+/// Normalizes a probe to `Probe::succeeding()` if it has reached its success threshold or if the workload has no such
+/// probe (`successes` is `None`). In both cases the exact count no longer matters.
 fn settled(probe: Probe, successes: Option<u32>, now: Time) -> Probe {
     match successes {
         Some(successes) if !probe.is_settled(successes, now) => probe,

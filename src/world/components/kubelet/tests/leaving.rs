@@ -1,4 +1,4 @@
-//! Deletion: hook, SIGTERM, SIGKILL, and when the object goes.
+//! Tests of pod termination: preStop hook, SIGTERM, SIGKILL and removal of the Pod object.
 
 use super::super::bench::{Bench, NODE, probe};
 use super::{V1_20, V1_32, count};
@@ -8,8 +8,8 @@ use crate::world::messages::fact::Fact;
 use crate::world::spec::{OnSigterm, PreStopKind};
 use crate::world::store::Change;
 
-/// `kuberuntime_container.go` killContainer: the hook's time is part of the grace; measured del -> unready with
-/// `preStop` 5 s on 1.20.2: 5.2 to 6.3 s.
+/// The preStop hook counts against the grace period (`kuberuntime_container.go` killContainer). Measured on 1.20.2 with
+/// a 5 s hook: 5.2 to 6.3 s from deletion to not Ready.
 #[test]
 fn sigterm_comes_after_the_hook_and_unready_with_the_next_relist() {
     let mut bench = Bench::new(V1_20, |app| {
@@ -27,7 +27,7 @@ fn sigterm_comes_after_the_hook_and_unready_with_the_next_relist() {
     assert!((5.2..6.4).contains(&unready), "{unready}");
 }
 
-/// `minimumGracePeriodInSeconds` of `kuberuntime_container.go`.
+/// The 2 s minimum is `minimumGracePeriodInSeconds` of `kuberuntime_container.go`.
 #[test]
 fn a_hook_as_long_as_the_grace_leaves_two_seconds() {
     let mut bench = Bench::new(V1_20, |app| {
@@ -44,7 +44,7 @@ fn a_hook_as_long_as_the_grace_leaves_two_seconds() {
     assert!((killed - 32.01).abs() < 1e-6, "{killed}");
 }
 
-/// The hook's time counts in whole seconds (`executePreStopHook` returns `int64` seconds).
+/// The preStop hook's duration is deducted in whole seconds (`executePreStopHook` returns `int64` seconds).
 #[test]
 fn a_process_that_ignores_sigterm_costs_the_whole_grace() {
     for (pre_stop, total) in [(0, 30.01), (10, 30.01)] {
@@ -63,8 +63,8 @@ fn a_process_that_ignores_sigterm_costs_the_whole_grace() {
     }
 }
 
-/// Measured on 1.20.2 without a hook: unready 0.1 to 1.4 s after the deletion, gone 1.5 to 12.5 s after it; 1.27 waits
-/// for neither relist nor batch (kubernetes PR 115331).
+/// Measured on 1.20.2 without a preStop hook: a pod is not Ready 0.1 to 1.4 s after deletion, and removed 1.5 to 12.5 s
+/// after deletion. Version 1.27 waits for neither the PLEG relist nor the status sync (kubernetes PR 115331).
 #[test]
 fn an_object_outlives_its_pod_by_a_batch_up_to_1_26_and_not_since() {
     let end = |version, idle| {
@@ -83,7 +83,8 @@ fn an_object_outlives_its_pod_by_a_batch_up_to_1_26_and_not_since() {
     assert!(unready < 0.22 && gone < 0.72, "{unready} {gone}");
 }
 
-/// How long the objects of 300 deleted pods lasted, in seconds, on a node of this version.
+/// Deletes 300 pods on a kubelet of `version`, and returns the seconds from each deletion to the removal of the Pod
+/// object.
 fn lasted(version: Version) -> Vec<f64> {
     let mut bench = Bench::new(version, |app| app.pre_stop = Span::ZERO);
     let last = |n| {
@@ -97,12 +98,13 @@ fn lasted(version: Version) -> Vec<f64> {
     (0..300_u64).map(last).collect()
 }
 
-/// Kubernetes issue 97288: in 1.20.0 to 1.20.2 the sandbox of some pods is left to the collection each minute
-/// (changelog of 1.20.3: "up to one minute"), and no object goes before two more relists.
+/// Kubernetes issue 97288: in 1.20.0 to 1.20.2, some sandboxes are left to the garbage collection that runs every
+/// minute (changelog of 1.20.3: "up to one minute"), and every Pod object waits for at least two more PLEG relists.
 ///
-/// Which ones: those whose exit a relist saw before the sandbox was stopped. Reports of exits lag by 20 to 80 ms, the
-/// bench's sandboxes stop 200 ms after the exit: that is 150 ms of each second. An early collection is not to be told
-/// from the next batch, so five sixths of these last 10 s longer than others.
+/// A pod is affected if a relist sees its container's exit before the sandbox is stopped. Exits are reported 20 to 80
+/// ms late and the harness stops sandboxes 200 ms after the exit, which leaves a window of 150 ms in each second. An
+/// early garbage collection is indistinguishable from the next status sync, so five sixths of the affected pods last at
+/// least 10 s longer than others.
 #[test]
 fn one_object_in_eight_waited_for_the_collection_of_sandboxes_until_1_20_3() {
     let faulty = lasted(V1_20);
@@ -116,8 +118,8 @@ fn one_object_in_eight_waited_for_the_collection_of_sandboxes_until_1_20_3() {
     }
 }
 
-/// The collection and the status manager begin with the process (`StartGarbageCollection`, `statusManager.Start`), so
-/// what the first collection leaves to be told waits for the batch after it.
+/// Garbage collection and the status manager both start with the kubelet process (`StartGarbageCollection`,
+/// `statusManager.Start`), so a pod cleaned up by garbage collection is removed in the following status sync.
 #[test]
 fn a_sandbox_left_to_the_collection_goes_with_a_batch_after_it() {
     let mut bench = Bench::new(V1_20, |app| app.pre_stop = Span::ZERO);
@@ -164,7 +166,8 @@ fn a_pod_deleted_before_it_was_heard_of_goes_at_once() {
     assert!(bench.kubelets.nodes[NODE].pods.is_empty());
 }
 
-/// A forced deletion removes the object first (kubernetes docs, "Forced Pod termination"); what runs is killed after.
+/// A forced deletion removes the Pod object first, and the container is killed afterwards (Kubernetes docs, "Forced Pod
+/// termination").
 #[test]
 fn a_pod_removed_by_force_is_killed_within_two_seconds_and_forgotten() {
     let mut bench = Bench::new(V1_20, |app| app.on_sigterm = OnSigterm::Ignore);
@@ -178,7 +181,8 @@ fn a_pod_removed_by_force_is_killed_within_two_seconds_and_forgotten() {
     assert!(!bench.writes.iter().any(|(_, change)| *change == Change::RemovePod { pod }));
 }
 
-/// The API lets a later deletion shorten the grace; the kubelet's stop under way follows from 1.22 on.
+/// The API lets a second deletion shorten the grace period. From 1.22 the kubelet applies this to a termination in
+/// progress.
 #[test]
 fn a_shortened_grace_reaches_a_stop_under_way_in_newer_kubelets_only() {
     let killed_after = |version| {

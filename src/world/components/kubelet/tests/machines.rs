@@ -1,4 +1,4 @@
-//! Machines: joining, beating, losing power, and what is posted when the API is back.
+//! Tests of the node lifecycle: registration, heartbeats, power loss and status updates after an API server outage.
 
 use super::super::bench::{Bench, NODE, probe};
 use super::{V1_20, V1_32, count};
@@ -11,7 +11,8 @@ use crate::world::store::{ApiError, Change, NodeReady, Phase};
 use crate::world::tables::serving::Serving;
 use crate::world::testkit::ms;
 
-/// `registerWithAPIServer`: 0.1 s doubling to 7 s; then CNI and runtime (`machine.join`, 10 s here).
+/// Registration backs off from 0.1 s, doubling up to 7 s (`registerWithAPIServer`). The node then waits for the CNI
+/// plugin and container runtime (`machine.join`, 10 s here).
 #[test]
 fn a_new_node_registers_beats_and_joins() {
     let mut bench = Bench::without_kubelet(V1_20, |_| {});
@@ -41,7 +42,7 @@ fn registration_is_tried_again_with_growing_waits() {
     assert_eq!(bench.fake.store.nodes().now(NODE).ready, NodeReady::True);
 }
 
-/// A machine that dies tells nobody: kubernetes docs, "Node failure".
+/// A node that loses power sends no status update (Kubernetes docs, "Node failure").
 #[test]
 fn a_machine_that_loses_power_falls_silent_without_a_write() {
     let mut bench = Bench::new(V1_20, |_| {});
@@ -83,7 +84,7 @@ fn a_machine_that_comes_back_starts_its_pods_anew() {
     assert_eq!(count(&bench, |notice| *notice == KubeletNotice::ContainerStarted(pod)), 2);
 }
 
-/// Statuses wait while nothing is stored, and go out with the status manager's batch (10 s) when it is again.
+/// Status updates are held while API writes fail, and are sent in the first status sync (every 10 s) after recovery.
 #[test]
 fn what_changed_while_the_api_was_away_is_posted_with_the_next_batch() {
     let mut bench = Bench::new(V1_20, |app| app.readiness = probe(1, 1, 1));
@@ -116,8 +117,8 @@ fn a_failed_write_is_repeated_with_the_batch() {
     assert!(bench.fake.out.queue.is_empty(), "nothing is left to do");
 }
 
-/// The node lifecycle controller marks all pods of a lost node not Ready; a kubelet that is back puts that right
-/// (`needsReconcile`), and its node's own condition.
+/// The node lifecycle controller marks all pods of a lost node not Ready. A kubelet that reconnects corrects the pod
+/// statuses (`needsReconcile`) and the Node's Ready condition.
 #[test]
 fn a_mark_of_the_node_controller_is_put_right_within_a_batch() {
     let mut bench = Bench::new(V1_20, |_| {});
@@ -144,7 +145,8 @@ fn a_quiet_node_has_no_pending_event() {
     assert!(bench.fake.out.queue.is_empty(), "{} events pending", bench.fake.out.queue.len());
 }
 
-/// Worker 10 ms, sandbox 500 ms, container 200 ms; removal 200 ms and reclaim 500 ms after the stop.
+/// Timings in this test: pod worker 10 ms, sandbox creation 500 ms, container start 200 ms. After the container stops,
+/// sandbox removal takes 200 ms and resource cleanup 500 ms.
 #[test]
 fn the_runtime_works_for_as_long_as_its_operations_last_and_ends_with_its_machine() {
     let mut bench = Bench::new(V1_32, |app| app.readiness = None);
@@ -165,7 +167,8 @@ fn the_runtime_works_for_as_long_as_its_operations_last_and_ends_with_its_machin
     assert!(until(&bench) <= bench.now() && bench.now() < began + 0.1, "{}", until(&bench));
 }
 
-/// Worker 10 ms; removal 200 ms and reclaim 500 ms after the stop.
+/// Timings in this test: pod worker 10 ms. After the container stops, sandbox removal takes 200 ms and resource cleanup
+/// 500 ms.
 #[test]
 fn shared_processors_are_at_work_from_the_moment_a_deletion_is_heard_until_the_pod_is_reclaimed() {
     let mut bench = Bench::new(V1_32, |app| {

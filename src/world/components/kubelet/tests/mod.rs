@@ -1,4 +1,4 @@
-//! The kubelet on the bench, against what real ones do.
+//! Tests that compare the simulated kubelet with the documented and measured behaviour of real kubelets.
 
 mod leaving;
 mod machines;

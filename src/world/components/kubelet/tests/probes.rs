@@ -1,4 +1,4 @@
-//! Probes: when a container counts as ready.
+//! Tests of probes and container readiness.
 
 use super::super::bench::{Bench, NODE, probe};
 use super::{V1_20, V1_32, count};
@@ -9,7 +9,8 @@ use crate::world::store::{Change, NodeReady, Phase};
 use crate::world::tables::serving::Serving;
 use crate::world::testkit::ms;
 
-/// Worker 10 ms, sandbox 500 ms, container 200 ms; then a relist of the PLEG (1 s) sees it: `pkg/kubelet/kubelet.go`.
+/// Startup takes 10 ms for the pod worker, 500 ms for the sandbox and 200 ms for the container. The next PLEG relist
+/// (every 1 s, `pkg/kubelet/kubelet.go`) then detects the running container.
 #[test]
 fn a_pod_without_a_probe_is_ready_at_the_first_relist_after_its_start() {
     let mut bench = Bench::new(V1_20, |app| app.readiness = None);
@@ -23,8 +24,8 @@ fn a_pod_without_a_probe_is_ready_at_the_first_relist_after_its_start() {
     assert_eq!(bench.object(pod).phase, Phase::Running);
 }
 
-/// The probe's ticker starts with the pod's addition and a random part of the period in 1.20, without it since 1.22
-/// (kubernetes PR 97126), where the first sync that sees the container probes at once.
+/// In 1.20 the probe timer starts a random fraction of its period after the pod is added. From 1.22 there is no such
+/// jitter (kubernetes PR 97126), and the first pod sync that sees the container probes it immediately.
 #[test]
 fn a_new_kubelet_probes_at_once_and_an_old_one_at_its_own_tick() {
     let long = |app: &mut crate::world::spec::AppSpec| {
@@ -43,7 +44,8 @@ fn a_new_kubelet_probes_at_once_and_an_old_one_at_its_own_tick() {
     assert!(old > 1.0 && old < 102.0, "{old}");
 }
 
-/// core/v1: unready after `failureThreshold` failures in a row, ready after `successThreshold` successes.
+/// Per core/v1, a container is not ready after `failureThreshold` consecutive failures, and ready after
+/// `successThreshold` consecutive successes.
 #[test]
 fn readiness_turns_at_the_tick_that_completes_the_threshold() {
     let mut bench = Bench::new(V1_20, |app| app.readiness = probe(5, 2, 3));
@@ -75,7 +77,7 @@ fn a_short_dip_between_thresholds_changes_nothing() {
     assert!(bench.fake.out.queue.is_empty());
 }
 
-/// `pkg/kubelet/prober/prober.go`: a probe without an answer fails only at `timeoutSeconds`.
+/// A probe that gets no response fails only after `timeoutSeconds` (`pkg/kubelet/prober/prober.go`).
 #[test]
 fn a_probe_into_silence_fails_a_timeout_later_than_one_refused() {
     let unready_after = |serving| {
@@ -90,7 +92,7 @@ fn a_probe_into_silence_fails_a_timeout_later_than_one_refused() {
     assert!((difference - 1.0).abs() < 1e-6, "{difference}");
 }
 
-/// core/v1 `initialDelaySeconds`; `doProbe` skips ticks before it.
+/// `doProbe` skips probe attempts until `initialDelaySeconds` (core/v1) has passed.
 #[test]
 fn no_probe_counts_before_the_initial_delay() {
     let mut bench = Bench::new(V1_32, |app| {
@@ -134,9 +136,9 @@ fn a_startup_probe_that_never_passes_restarts_the_container() {
     assert!(bench.time_of(Fact::PodRestarted { pod }, 0.0) > 20.0);
 }
 
-/// Measured on 1.20.2 (an app that exits at once, probed every second with threshold 1, no hook; 36 pods): from
-/// deletion to unready 0.6 s on average and at most 1.2 s. The relist finds the exit; the probe seldom comes first,
-/// because it must fall between exit and removal of the sandbox, or wait for its time-out.
+/// Measured on 1.20.2 with 36 pods that exit immediately, are probed every second with threshold 1 and have no preStop
+/// hook: 0.6 s on average and at most 1.2 s from deletion to not Ready. The PLEG relist usually detects the exit first,
+/// because a probe fails fast only between the exit and the sandbox removal, and otherwise waits for its timeout.
 #[test]
 fn an_abrupt_exit_is_unready_after_six_tenths_of_a_second_on_average() {
     let unready = |idle| {

@@ -1,4 +1,4 @@
-//! Containers and kubelets that start again; images.
+//! Tests of container restarts, kubelet restarts and image pulls.
 
 use super::super::bench::{Bench, NODE, probe};
 use super::{V1_20, V1_32, count};
@@ -10,8 +10,8 @@ use crate::world::spec::OnSigterm;
 use crate::world::tables::serving::Serving;
 use crate::world::testkit::ms;
 
-/// `doBackOff`: the first restart is at once, then 10 s, 20 s, 40 s; the worker looks every 10 to 15 s
-/// (`pod_workers.go`, backOffPeriod with jitter).
+/// The first restart is immediate, and later ones back off for 10 s, 20 s and 40 s (`doBackOff`). The pod worker
+/// retries every 10 to 15 s (`pod_workers.go`, backOffPeriod with jitter).
 #[test]
 fn the_first_crash_restarts_at_once_and_the_next_wait_ten_twenty_forty() {
     let mut bench = Bench::new(V1_20, |app| app.readiness = None);
@@ -60,7 +60,7 @@ fn a_failed_liveness_probe_restarts_with_hook_and_grace() {
     assert!(!bench.object(pod).gone);
 }
 
-/// `serializeImagePulls`: true. An image pulled once stays.
+/// `serializeImagePulls` defaults to true, and a pulled image stays cached on the node.
 #[test]
 fn one_image_is_pulled_at_a_time_and_stays() {
     let mut bench = Bench::new(V1_20, |app| app.image_pull = ms(8_000));
@@ -88,7 +88,8 @@ fn a_pod_deleted_while_it_pulls_leaves_its_turn_to_the_next() {
     assert!(bench.object(pods[0]).gone);
 }
 
-/// kubernetes issues 78733 and 100277; from 1.35 KEP-4781.
+/// A kubelet restart briefly marks probed pods not Ready (kubernetes issues 78733 and 100277). Fixed in 1.35 by
+/// KEP-4781.
 #[test]
 fn a_kubelets_restart_flips_probed_pods_only_and_not_since_1_35() {
     let flips = |version, probed: bool| {
