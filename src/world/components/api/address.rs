@@ -1,7 +1,7 @@
-//! An address of the API that one master holds, and how it comes to another.
+//! Failover of a virtual IP address for the API, held by one control-plane node at a time.
 //!
-//! A master that stops in order gives it away; one that falls silent keeps it until its lease is over; one whose API
-//! server is gone keeps it until its own checks say so, and refuses whoever comes meanwhile.
+//! A node that shuts down cleanly hands the address over. A node that becomes unreachable keeps it until its lease
+//! expires. A node whose API server is down keeps it, and refuses connections, until its own health checks fail.
 
 use super::Api;
 use crate::base::{Id, Name, Time};
@@ -11,7 +11,7 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::Balance;
 
 impl Api {
-    /// The start of a run: who holds the address is chance.
+    /// At the start of a run, assigns the virtual IP address to a random control-plane node.
     pub(super) fn gives_address(&mut self, ctx: &Ctx<'_>) {
         if let Balance::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
             let mut draw = ctx.draw(Purpose::ServerPick, Name::new("api-address"), 0);
@@ -19,7 +19,7 @@ impl Api {
         }
     }
 
-    /// A master's machine stops in order.
+    /// Makes a control-plane node that is shutting down cleanly give up the API's virtual IP address.
     pub fn resigns(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         if let Balance::Held { .. } = ctx.spec.control_plane.load_balancer.balance {
             self.rotation.backends[master].resigned = true;
@@ -27,7 +27,7 @@ impl Api {
         }
     }
 
-    /// When new connections follow what checks of a target find from now on.
+    /// Returns when a change in a target's health check result, occurring now, begins to affect new connections.
     pub(super) fn followed_at(&self, master: MasterId, reachable: bool, ctx: &Ctx<'_>) -> Time {
         let (balancer, backend) = (&ctx.spec.control_plane.load_balancer, self.rotation.backends[master]);
         let name = Name::new("api-balancer").part(master.index() as u64);
@@ -42,8 +42,8 @@ impl Api {
         at + self.rotation.lag
     }
 
-    /// Another master may hold the address now: what was connected to the one before is let go. Where nobody else can
-    /// take it, it stays.
+    /// Moves the virtual IP address if another node should now hold it, and handles the previous holder as a target
+    /// taken out of rotation. The address stays if no other node is healthy.
     pub(super) fn address_moves(&mut self, preferred: bool, ctx: &mut Ctx<'_>) {
         let (before, now) = (self.rotation.turn, self.rotation.holder(preferred));
         self.rotation.turn = now;

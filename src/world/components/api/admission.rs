@@ -1,8 +1,8 @@
-//! Admission webhooks on the write path: before a write goes to etcd its server asks the pods of the webhooks that
-//! match it, through the kube-proxy rules of its own machine.
+//! Admission webhooks. Before passing a write to etcd, the API server calls the pods of each matching webhook through
+//! the kube-proxy rules of its own node.
 //!
-//! Source: `k8s.io/apiserver pkg/admission/plugin/webhook/{mutating,validating}/dispatcher.go`. All answers are found
-//! out when the write arrives: a backend that dies while it is asked has answered still.
+//! Source: `k8s.io/apiserver pkg/admission/plugin/webhook/{mutating,validating}/dispatcher.go`. Simplification: all
+//! webhook results are determined when the write arrives, so a backend that dies during the call still responds.
 
 use std::collections::BTreeMap;
 
@@ -19,36 +19,36 @@ use crate::world::spec::WebhookSpec;
 use crate::world::store::{ApiError, Change, Endpoint};
 use crate::world::tables::serving::Serving;
 
-/// What a server has of a webhook's backend.
+/// The state of one API server's connection to one webhook's backend.
 #[derive(Clone, Copy, Debug, Default)]
 struct Line {
-    /// The pod that its HTTP/2 connection goes to.
+    /// The backend pod of the current HTTP/2 connection.
     pod: Option<PodId>,
-    /// Until when a connection whose peer has fallen silent is kept.
+    /// Until when the API server keeps using a connection that has silently died.
     dead_until: Option<Time>,
-    /// Calls so far: the ordinal of their draws.
+    /// Number of webhook calls so far. Keys their random samples.
     calls: u64,
 }
 
-/// What webhooks did to the latest write that they refused, until one passes.
+/// The most recent write that was rejected because a webhook call failed. Kept until a call to that webhook succeeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refusing {
-    /// The webhook.
+    /// The webhook whose call failed.
     pub webhook: WebhookId,
-    /// Why its backend did not answer.
+    /// Why the webhook's backend did not respond.
     pub loss: Loss,
-    /// What was to be written: operation and resource.
+    /// The operation and resource of the rejected write.
     pub write: (&'static str, &'static str),
 }
 
-/// All servers' lines to the backends of webhooks.
+/// The connections of all API servers to webhook backends, and the webhooks that are currently blocking writes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Admission {
     lines: BTreeMap<(MasterId, WebhookId), Line>,
     refusing: BTreeMap<WebhookId, Refusing>,
 }
 
-/// A failure of a webhook on a write's way.
+/// A failed webhook call for a write. `ignored` is set if the webhook's `failurePolicy` is `Ignore`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Failed {
     webhook: WebhookId,
@@ -56,8 +56,8 @@ pub struct Failed {
     ignored: bool,
 }
 
-/// Operation and resource of a write, as rules name them; `None` for what no webhook of this model is asked about.
-/// Leader election's leases are left out: their renewals are not written one by one.
+/// Returns the operation and resource of a write as named in webhook rules, or `None` if the model never sends it to
+/// webhooks. Leader election Leases are excluded because their renewals are not simulated as individual writes.
 pub fn kind(change: &Change, ctx: &Ctx<'_>) -> Option<(&'static str, &'static str)> {
     Some(match change {
         Change::CreatePod { .. } | Change::CreatePodAt { .. } => ("CREATE", "pods"),
@@ -77,7 +77,8 @@ pub fn kind(change: &Change, ctx: &Ctx<'_>) -> Option<(&'static str, &'static st
         | Change::PreferNoSchedule { .. }
         | Change::ExcludeFromBalancers { .. }
         | Change::OutOfService { .. } => ("UPDATE", "nodes"),
-        // In `status.volumesAttached` of the node; VolumeAttachments of CSI are not objects of this model.
+        // Attachments are modelled in the Node's `status.volumesAttached`; CSI VolumeAttachment objects are not
+        // simulated.
         Change::NodeStatus { .. }
         | Change::AttachVolume { .. }
         | Change::DetachVolume { .. }
@@ -88,7 +89,8 @@ pub fn kind(change: &Change, ctx: &Ctx<'_>) -> Option<(&'static str, &'static st
     })
 }
 
-/// The app in whose namespace a write is; `None` for what is in no namespace, which no `namespaceSelector` leaves out.
+/// Returns the workload whose namespace contains the written object. Returns `None` for writes that belong to no
+/// workload, which a `namespaceSelector` never excludes.
 fn namespace(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
     match change {
         Change::CreatePod { set } | Change::CreatePodAt { set, .. } | Change::ScaleSet { set, .. } => {
@@ -123,7 +125,8 @@ fn namespace(change: &Change, ctx: &Ctx<'_>) -> Option<AppId> {
     }
 }
 
-/// The pods that a machine's rules name for a webhook's Service; `None` without any rules.
+/// Returns the pods to which the node's kube-proxy rules route the webhook's Service, or `None` if the node has no
+/// rules yet.
 fn backends(spec: &WebhookSpec, node: NodeId, version: Version, ctx: &Ctx<'_>) -> Option<Vec<PodId>> {
     let rules = ctx.rules.revision(node);
     if rules.0 == 0 {
@@ -140,8 +143,8 @@ fn backends(spec: &WebhookSpec, node: NodeId, version: Version, ctx: &Ctx<'_>) -
 }
 
 impl Api {
-    /// Asks the webhooks that match a write which has just reached its server; false if there is none, and the write
-    /// goes on at once.
+    /// Calls the webhooks that match a write that has just reached its API server. Returns false if none match, in
+    /// which case the write can proceed immediately.
     pub(super) fn asks_webhooks(&mut self, id: RequestId, ctx: &mut Ctx<'_>) -> bool {
         if ctx.spec.webhooks.is_empty() {
             return false;
@@ -167,7 +170,8 @@ impl Api {
         true
     }
 
-    /// How long all of them take, and which failed.
+    /// Calls the mutating webhooks in sequence and then the validating webhooks in parallel. Returns the total duration
+    /// and the failed calls.
     fn ask_all(
         &mut self,
         server: MasterId,
@@ -214,7 +218,7 @@ impl Api {
         (took, Some(Failed { webhook, loss, ignored: !spec.fails }))
     }
 
-    /// One call: how long it takes, and how it is lost if it is.
+    /// Simulates one webhook call. Returns its duration and, if it fails, the cause.
     fn call(
         &mut self,
         server: MasterId,
@@ -249,7 +253,7 @@ impl Api {
             }
         }
         let Some(backends) = backends(spec, node, version, ctx) else {
-            // No rule takes the packet; it goes to an address that nobody has.
+            // Without a kube-proxy rule, packets to the Service's cluster IP get no response.
             return (spec.timeout, Some(Loss::BlackHole));
         };
         if backends.is_empty() {
@@ -269,7 +273,7 @@ impl Api {
         }
     }
 
-    /// The webhooks have answered, or not in time.
+    /// Completes admission after all webhooks have responded or timed out: rejects the write or passes it to etcd.
     pub(super) fn admitted(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.get_mut(id) else { return };
         pending.admitting = false;
@@ -284,7 +288,7 @@ impl Api {
         self.proposes(id, ctx);
     }
 
-    /// The webhooks that refuse writes because nobody answers for them.
+    /// Returns the webhooks that are currently blocking writes because their backends do not respond.
     pub fn refusing(&self) -> impl Iterator<Item = &Refusing> {
         self.admission.refusing.values()
     }

@@ -1,8 +1,9 @@
-//! Watch caches that lose their etcd watches: they are filled anew, and nobody hears anything before.
+//! Re-initialization of API server watch caches after etcd cancels their watches. Clients receive no events until the
+//! cache is refilled.
 //!
-//! etcd cancels watches once it has had no leader for three election time-outs. A cache then ends the watches of its own
-//! clients and tries to list every second; a server that knows how refuses clients until it is filled, and they come
-//! back after a second. Sources: etcd `server/etcdserver/api/v3rpc/interceptor.go` monitorLeader, apiserver
+//! etcd cancels watches once it has had no leader for three election timeouts. The watch cache then terminates its
+//! clients' watches and tries to relist every second. Newer API servers reject watches until the cache is filled, and
+//! clients retry after a second. Sources: etcd `server/etcdserver/api/v3rpc/interceptor.go` monitorLeader, apiserver
 //! `pkg/storage/cacher/cacher.go` startCaching, KEP-4568.
 
 use super::Api;
@@ -12,20 +13,22 @@ use crate::world::ids::{ClientId, MasterId};
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
 
-/// Election time-outs without a leader after which etcd cancels watches. Source: `interceptor.go` maxNoLeaderCnt.
+/// Number of election timeouts without a leader after which etcd cancels watches.
+/// Source: `interceptor.go` maxNoLeaderCnt.
 const LEADERLESS_MAX: u64 = 3;
-/// From one try to list until the next. Source: `cacher.go` NewCacherFromConfig.
+/// Interval between a watch cache's attempts to relist from etcd. Source: `cacher.go` NewCacherFromConfig.
 const LIST_AGAIN: Span = Span::secs(1);
-/// `Retry-After` of a refusal. Source: KEP-4568.
+/// `Retry-After` value with which an API server rejects watches while its cache is initializing. Source: KEP-4568.
 const REFUSED_FOR: Span = Span::secs(1);
 
 impl Api {
-    /// The etcd member of a server runs on without a leader.
+    /// Records that this API server's etcd member is running but has no leader.
     pub fn etcd_has_no_leader(&mut self, master: MasterId, now: Time) {
         self.servers[master].leaderless.get_or_insert(now);
     }
 
-    /// etcd serves again: caches whose watches it had cancelled are filled at their next try.
+    /// Called when etcd serves again. If etcd was leaderless long enough to cancel watches, the watch caches are
+    /// refilled at their next relist attempt.
     pub(super) fn refills_caches(&mut self, master: MasterId, ctx: &Ctx<'_>) {
         let server = &mut self.servers[master];
         let Some(since) = server.leaderless.take() else { return };
@@ -35,7 +38,7 @@ impl Api {
         }
     }
 
-    /// From when on a client's watch of this server can bring it anything.
+    /// Returns the earliest time at which the client's watch on this API server can deliver events.
     pub(super) fn watch_brings_from(&self, client: ClientId, master: MasterId, ctx: &Ctx<'_>) -> Time {
         let (server, who) = (&self.servers[master], &self.clients[client]);
         if server.caches_from <= ctx.now {

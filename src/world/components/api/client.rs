@@ -1,4 +1,4 @@
-//! Clients of the API: one connection each, pinned to the server it was made to.
+//! API clients. Each has one connection, which stays pinned to the API server that accepted it.
 
 use crate::base::{Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
@@ -9,120 +9,124 @@ use crate::world::store::{Change, Component};
 use crate::world::tables::pulse::LEASE_RENEW;
 use crate::world::tables::watch::ClientKind;
 
-/// A silently dead connection is found by HTTP/2 pings: 30 s idle and 15 s without an answer.
+/// Time for HTTP/2 pings to detect a silently dead connection: 30 s idle plus 15 s without a response.
 /// Source: apimachinery `pkg/util/net/http.go` (`ReadIdleTimeout`, `PingTimeout`), since 1.20.
 pub const PING_FINDS_DEAD: Span = Span::secs(45);
-/// Without pings TCP gives up after its retransmissions: about 15 minutes with `tcp_retries2` = 15.
-/// Source: Linux `ip-sysctl` (924.6 s).
+/// Time for TCP retransmissions to give up on a dead connection when there are no HTTP/2 pings: about 15 minutes with
+/// `tcp_retries2` = 15. Source: Linux `ip-sysctl` (924.6 s).
 pub const TCP_GIVES_UP: Span = Span::millis(924_600);
-/// A connection attempt into silence fails after this long. Source: client-go `transport/cache.go`.
+/// Timeout of a connection attempt that gets no response. Source: client-go `transport/cache.go`.
 pub(super) const DIAL_TIMEOUT: Span = Span::secs(30);
-/// A reflector's first back-off, doubled each time, with up to as much jitter. Source: client-go `tools/cache/reflector.go`.
+/// A reflector's initial reconnect backoff. It doubles after each failure and has up to 100% jitter.
+/// Source: client-go `tools/cache/reflector.go`.
 const REDIAL_BASE: Span = Span::millis(800);
-/// The longest.
+/// A reflector's maximum reconnect backoff, before jitter.
 const REDIAL_MAX: Span = Span::secs(30);
-/// Every wait of a reflector before 1.18. Source: client-go `tools/cache/reflector.go`, `period`.
+/// A reflector's fixed reconnect interval before 1.18. Source: client-go `tools/cache/reflector.go`, `period`.
 const REDIAL_PLAIN: Span = Span::secs(1);
-/// One try of a kubelet's heartbeat. Source: kubelet `cmd/kubelet/app/server.go` (timeout of the heartbeat client, the
-/// status update frequency).
+/// Timeout of one kubelet heartbeat attempt. Source: kubelet `cmd/kubelet/app/server.go` (the heartbeat client's
+/// timeout equals the status update frequency).
 const HEARTBEAT_TIMEOUT: Span = Span::secs(10);
-/// Tries of one heartbeat that must fail before the kubelet closes its connections. Source: kubernetes PR 63492.
+/// Number of failed attempts of one heartbeat after which the kubelet closes its connections.
+/// Source: kubernetes PR 63492.
 const HEARTBEATS_FAILED: u64 = 2;
-/// A request without an answer fails after this long: the server's `--request-timeout`, and what tools set.
+/// Timeout of a request that gets no response: the API server's `--request-timeout`, and the value that tools set.
 pub(super) const REQUEST_TIMEOUT: Span = Span::secs(60);
-/// A server that has too much to do sends its clients away for this long; client-go honours it.
+/// How long client-go waits before retrying a request that an overloaded API server rejected.
 /// Source: apiserver `maxinflight.go` (`Retry-After: 1`), client-go `rest/with_retry.go`.
 pub(super) const RETRY_AFTER: Span = Span::secs(1);
-/// A kubelet or proxy without a server this long counts as not served: less than one lease renewal takes.
+/// A kubelet or kube-proxy counts as cut off after this long without a working API server. Shorter than the Lease
+/// renewal interval.
 pub(super) const SILENCE_NOTICED: Span = Span::secs(5);
 
-/// How a client reaches a server.
+/// How a client reaches an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
-    /// The server of its own master.
+    /// Directly to the API server on the client's own control-plane node.
     Local(MasterId),
-    /// Whichever the load balancer picks for a new connection.
+    /// Through the load balancer, which picks an API server for each new connection.
     Balanced,
 }
 
-/// A client's connection.
+/// State of a client's connection to an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Link {
-    /// Stands.
+    /// Connected to the API server on this control-plane node.
     To(MasterId),
-    /// Stands for the client; the other side has fallen silent.
+    /// The connection looks open to the client, but the API server no longer responds.
     Hung(MasterId),
-    /// None.
+    /// Not connected.
     Broken,
 }
 
-/// A client that dials a server which is down: its attempts are no events, and are counted when the server listens.
+/// Retry state of a client whose local API server is down. To save events, its connection attempts are not scheduled
+/// individually but counted afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Parked {
-    /// Its next attempt.
+    /// Time of the client's next connection attempt.
     pub(super) next: Time,
-    /// Of which generation; a later one has other plans.
+    /// The client's connection generation when it was parked. The entry is stale if that has changed.
     pub(super) generation: u32,
 }
 
-/// One process that talks to the API.
+/// A process that uses the Kubernetes API, with its connection and rate limits.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     pub(super) kind: ClientKind,
     pub(super) name: Name,
     pub(super) route: Route,
     pub(super) link: Link,
-    /// Whether the process runs.
+    /// Whether the client's process is running.
     pub(super) running: bool,
-    /// An elected component's process has ended since it connected; it will connect anew.
+    /// Whether the process of a leader-elected component has exited since it connected. It will open a new connection.
     pub(super) ended: bool,
-    /// Whether the component knows its writes to be stored.
+    /// Whether the client's component was last told that its writes succeed.
     pub(super) served: bool,
-    /// Since when they are not.
+    /// When the client's writes began to fail.
     pub(super) unserved_since: Time,
-    /// What observers were last told of it.
+    /// The value last reported for this client in a `Fact::ClientServed` trace event.
     pub(super) told: bool,
-    /// Connection attempts so far: the ordinal of its draws.
+    /// Number of connection attempts so far. Keys their random samples.
     pub(super) dials: u32,
-    /// Failed attempts in a row.
+    /// Number of consecutive failed connection attempts.
     pub(super) failures: u32,
-    /// It dials in vain until its own master's server listens again.
+    /// Set while the client is waiting for its local API server to listen again.
     pub(super) parked: Option<Parked>,
-    /// Redials and hung-peer alarms of an older link do not count.
+    /// Incremented when the connection state changes, so that stale `Redials` and `FindsSilence` events are ignored.
     pub(super) generation: u32,
-    /// Requests so far: the ordinal of its draws.
+    /// Number of requests sent so far. Keys their random samples.
     pub(super) sent: u32,
-    /// Its version.
+    /// The Kubernetes version of the client's process.
     pub(super) version: Version,
-    /// Whether it has HTTP/2 pings.
+    /// Whether the client detects dead connections with HTTP/2 pings.
     pings: bool,
-    /// Whether its reflectors back off.
+    /// Whether the client's reflectors reconnect with exponential backoff.
     backs_off: bool,
-    /// Whether failed heartbeats of a kubelet close its connections.
+    /// Whether a kubelet of this version closes its connections after failed heartbeats.
     heartbeat_closes: bool,
-    /// Whether they have, and none has succeeded since.
+    /// Whether the client closed an unresponsive connection and has not had a working one since.
     pub(super) gave_up: bool,
-    /// GET before PATCH in status updates.
+    /// Whether each pod status update needs a GET before the PATCH, which costs a second rate-limit token.
     status_needs_get: bool,
-    /// Rate and burst of its token buckets; controllers have one each.
+    /// Requests per second and burst of each token bucket. Each controller has its own bucket.
     rate: (u32, u32),
-    /// What was sent so far, lane by lane; most clients use one lane, or none.
+    /// Rate-limit state for each class of request, created on first use. Most clients use at most one lane.
     lanes: Vec<Lane>,
 }
 
-/// What passes a token bucket of its own.
+/// A class of requests that shares one token bucket.
 #[derive(Clone, Debug)]
 struct Lane {
     number: u8,
     bucket: Bucket,
-    /// When the last request reaches its server: what is sent over one connection arrives in order.
+    /// When the lane's last request reaches the API server. Keeps requests on one connection in order.
     arrival: Time,
 }
 
-/// The lane without a limit.
+/// Number of the lane for requests that are not rate-limited.
 const UNLIMITED: u8 = 8;
 
-/// How long a process of this version takes to find that a peer of its connections has fallen silent.
+/// Returns how long a process of this version takes to detect that a connection has silently died.
 pub(super) fn silence_found_after(version: Version) -> Span {
     if Behaviour::of(version).http2_ping { PING_FINDS_DEAD } else { TCP_GIVES_UP }
 }
@@ -157,7 +161,7 @@ impl Client {
         client
     }
 
-    /// The process has started with this version.
+    /// Applies the client behaviour and rate limits of the Kubernetes version that the process starts with.
     pub(super) fn adopt(&mut self, version: Version) {
         let behaviour = Behaviour::of(version);
         self.version = version;
@@ -167,19 +171,20 @@ impl Client {
         self.status_needs_get = behaviour.status_needs_get;
         let rate = match self.kind {
             ClientKind::Kubelet(_) => behaviour.kubelet_qps,
-            // kube-controller-manager: 20/30 per controller; kube-scheduler: 50/100. Source: component configs.
+            // QPS/burst: 20/30 per controller in kube-controller-manager, 50/100 in kube-scheduler.
+            // Source: component configs.
             ClientKind::Elected(Component::ControllerManager, _) => (20, 30),
             ClientKind::Elected(Component::Scheduler, _) => (50, 100),
-            // ingress-nginx cmd/nginx/main.go sets 1e6; Envoy control planes as much.
+            // Effectively unlimited: ingress-nginx sets 1e6 (cmd/nginx/main.go), and Envoy control planes do likewise.
             ClientKind::Router(..) => (0, 0),
             ClientKind::Proxy(_) => (5, 10),
-            // Until it is told its own.
+            // Unlimited until the upgrade tool sets its own rate.
             ClientKind::Operator(_) => (0, 0),
         };
         self.set_rate(rate);
     }
 
-    /// The rate and burst of a client that chooses them itself.
+    /// Sets the rate limit as (requests per second, burst) and refills the token buckets.
     pub(super) fn set_rate(&mut self, rate: (u32, u32)) {
         self.rate = rate;
         let full = Bucket::new(rate.0, rate.1);
@@ -197,12 +202,13 @@ impl Client {
         &mut self.lanes[place]
     }
 
-    /// When a request of this kind leaves, and when it arrives after `one_way` on the wire.
+    /// Takes rate-limit tokens for `change`, and returns when the request leaves the client and when it reaches the API
+    /// server. `one_way` is the network delay.
     pub(super) fn sends(&mut self, change: &Change, now: Time, one_way: Span) -> (Time, Time) {
         let (lane, tokens) = match change {
             Change::PodStatus { .. } if self.status_needs_get => (0, 2),
             Change::PodStatus { .. } => (0, 1),
-            // The heartbeat client of a kubelet has no limit; a lease update of a leader has its own client.
+            // The kubelet's heartbeat client is not rate-limited, and leader election uses a separate client.
             Change::NodeStatus { .. }
             | Change::RegisterNode { .. }
             | Change::UnmountVolume { .. }
@@ -233,18 +239,19 @@ impl Client {
         (departs, lane.arrival)
     }
 
-    /// How long it takes to notice that its peer has fallen silent.
+    /// Returns how long this client takes to detect that its connection has silently died.
     pub(super) fn notices_silence_after(&self) -> Span {
         if self.pings { PING_FINDS_DEAD } else { TCP_GIVES_UP }
     }
 
-    /// Whether it keeps a watch, and so dials again by itself.
+    /// Whether the client keeps a watch open, and therefore reconnects without waiting for its next request.
     pub(super) fn watches(&self) -> bool {
         !matches!(self.kind, ClientKind::Operator(_))
     }
 
-    /// When a kubelet without service closes its connection: its next heartbeat has failed twice, or, if its last
-    /// connection ended so, that heartbeat's next try. `None` where heartbeats close nothing.
+    /// Returns when a kubelet whose writes are failing closes its connection: after two failed attempts of its next
+    /// heartbeat, or after one more attempt if it already closed the previous connection for this reason. Returns
+    /// `None` if the client does not close connections on failed heartbeats.
     pub(super) fn heartbeat_gives_up(&self, ctx: &Ctx<'_>) -> Option<Time> {
         match self.kind {
             ClientKind::Kubelet(_) if self.heartbeat_closes && self.gave_up => Some(ctx.now + HEARTBEAT_TIMEOUT),
@@ -260,8 +267,8 @@ impl Client {
         }
     }
 
-    /// From an attempt that wasted so long until the next one; `jitter` in [0, 1).
-    /// `retry` is how often a leader renews its lease.
+    /// Returns the time from the start of a failed connection attempt, which took `wasted`, to the next attempt.
+    /// `retry` is the leader election retry period, and `jitter(base)` returns a random span below `base`.
     pub(super) fn redial_wait(&self, wasted: Span, retry: Span, jitter: impl FnOnce(Span) -> Span) -> Span {
         let wait = match self.backs_off {
             true => {
@@ -271,7 +278,7 @@ impl Client {
             false => REDIAL_PLAIN,
         };
         match self.kind {
-            // Its next lease renewal dials, too, whatever the reflectors wait for.
+            // The kubelet's next Lease renewal also reconnects, regardless of the reflectors' backoff.
             ClientKind::Kubelet(_) => (wasted + wait).min(LEASE_RENEW),
             ClientKind::Elected(..) => wasted + wait.min(retry),
             ClientKind::Proxy(_) | ClientKind::Router(..) | ClientKind::Operator(_) => wasted + wait,

@@ -1,14 +1,15 @@
-//! The end of an API server: it leaves the `kubernetes` Service, closes its listener, and its process stays for whoever
-//! still watches.
+//! Graceful shutdown of an API server: it removes itself from the `kubernetes` Service, closes its listener, and keeps
+//! running while watches are open.
 //!
-//! Without etcd it cannot leave the Service: it tries for 20 s, holds its port meanwhile, and whatever is started in its
-//! place finds that taken and dies. Source: kubernetes `pkg/controlplane/controller/kubernetesservice/controller.go`, Stop.
+//! Without etcd it cannot remove itself from the Service. It tries for 20 s and holds its port meanwhile, so a
+//! replacement process fails to bind and exits. Source: kubernetes
+//! `pkg/controlplane/controller/kubernetesservice/controller.go`, Stop.
 //!
+//! Clients behind a load balancer receive GOAWAY and open a new connection for their next request, while open watches
+//! stay on the old one. Local clients have no other API server: a leader exits once it misses its Lease renewal
+//! deadline, and a standby scheduler keeps watching. The kubelet kills the static pod when its grace period ends.
 //! Source: apiserver `pkg/server/secure_serving.go` (RunServer), `pkg/server/genericapiserver.go` (RunWithContext),
-//! kubernetes PR 103296 and issue 131052. Clients behind a load balancer are told to open another connection (GOAWAY) and
-//! do so at their next request; a watch that is open goes on where it is. A process beside the server has nowhere else to
-//! go: a leader gives up when it could not renew its lease for its deadline, a standby scheduler watches on. The kubelet
-//! kills a static pod at the end of its grace.
+//! kubernetes PR 103296 and issue 131052.
 
 use super::client::{Client, Link, Route};
 use super::server::{Server, Stage};
@@ -23,21 +24,25 @@ use crate::world::spec::OnDown;
 use crate::world::store::Component;
 use crate::world::tables::watch::ClientKind;
 
-/// From the closed listener to the process's end, at least. Source: rollproof, servers of 1.36.2 that nobody watched.
+/// Minimum time from closing the listener to process exit.
+/// Source: rollproof, measured on 1.36.2 API servers with no open watches.
 const LAST_STEPS: Span = Span::millis(1300);
-/// It looks this often whether the last connection is gone. Source: Go `net/http/server.go`, shutdownPollIntervalMax.
+/// Interval at which a terminating API server checks whether its last connection has closed.
+/// Source: Go `net/http/server.go`, shutdownPollIntervalMax.
 const LOOKS: Span = Span::millis(500);
-/// Its address is out of the `kubernetes` Service within this time, while etcd answers. Source: rollproof, servers of 1.36.2
-/// refused connections from then on at the latest.
+/// Maximum time for an API server with a working etcd to remove itself from the `kubernetes` Service.
+/// Source: rollproof, measured on 1.36.2 API servers, which all refused connections after this time.
 const DEREGISTERS_WITHIN: Span = Span::millis(100);
-/// Without etcd it gives up after this. Source: `kubernetesservice/controller.go`, twice the EndpointInterval of
-/// `pkg/controlplane/instance.go`.
+/// How long an API server without etcd tries to remove itself from the `kubernetes` Service. Source:
+/// `kubernetesservice/controller.go`, twice the EndpointInterval of `pkg/controlplane/instance.go`.
 const DEREGISTERS_MAX: Span = Span::secs(20);
-/// Open watches are waited for so long at most. Source: `secure_serving.go` RunServer, the shutdown time-out.
+/// Maximum time that a terminating API server waits for open watches.
+/// Source: `secure_serving.go` RunServer, the shutdown timeout.
 const WATCHES_MAX: Span = Span::secs(60);
 
 impl Api {
-    /// SIGTERM has come: it listens until the shutdown delay is over and its address is out of the Service.
+    /// After SIGTERM, schedules the closing of the listener for when the shutdown delay has passed and the API server
+    /// has left the `kubernetes` Service.
     pub(super) fn leaves(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let flags = &ctx.spec.control_plane.api_server;
         let server = &mut self.servers[master];
@@ -51,7 +56,8 @@ impl Api {
         ctx.at(ends, Event::Api(ApiEvent::StopsListening { master, generation }));
     }
 
-    /// Its etcd has come or gone: a leaving server whose address is in the Service still tries on, or gets it out.
+    /// Recomputes when a terminating API server leaves the `kubernetes` Service, after its etcd became available or
+    /// unavailable.
     pub(super) fn stays_listed(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
         if server.stage != Stage::Leaving || server.leaving.listed_until <= ctx.now {
@@ -65,7 +71,7 @@ impl Api {
         ctx.at(ends, Event::Api(ApiEvent::StopsListening { master, generation }));
     }
 
-    /// It closes its listener, unless it has to listen on.
+    /// Closes a terminating API server's listener, unless the time for that has been postponed.
     pub(super) fn stops_listening(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
         if server.stage != Stage::Leaving || ctx.now < server.leaving.ends() {
@@ -78,7 +84,8 @@ impl Api {
         self.may_exit(master, ctx);
     }
 
-    /// The listener is closed: who can, moves on.
+    /// Handles the clients of an API server that has closed its listener: load-balanced clients reconnect elsewhere,
+    /// and local clients lose service.
     pub(super) fn sends_away(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         if !Behaviour::of(self.servers[master].version).watches_hold_server {
             return;
@@ -105,7 +112,8 @@ impl Api {
         ctx.after(WATCHES_MAX, Event::Api(ApiEvent::Killed { master, generation }));
     }
 
-    /// The process of a master's elected component ends, or begins: what it watched it watches no more.
+    /// Records that a leader-elected component's process has started or exited (`runs`). An exit ends its requests and
+    /// watches.
     pub fn process_is(&mut self, client: ClientId, runs: bool, ctx: &mut Ctx<'_>) {
         self.clients[client].ended = !runs;
         if !runs {
@@ -116,7 +124,7 @@ impl Api {
         }
     }
 
-    /// Nobody waits for what a client that has ended had asked for; etcd may still commit it.
+    /// Abandons the requests in flight of a client that has exited. etcd may still commit those already proposed.
     fn drops_requests_of(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         for id in self.requests.matching(|pending| pending.client == client && pending.taken) {
             let Some(pending) = self.requests.get_mut(id) else { continue };
@@ -129,7 +137,8 @@ impl Api {
         }
     }
 
-    /// New connections go elsewhere; those that stand live on, or the load balancer cuts them.
+    /// Closes the existing connections to an API server that was taken out of rotation, if the load balancer is
+    /// configured to do so (`OnDown::Cut`).
     pub(super) fn let_go(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         if ctx.spec.control_plane.load_balancer.on_down == OnDown::Cut {
             self.servers[master].watched = false;
@@ -139,7 +148,8 @@ impl Api {
         }
     }
 
-    /// A server that is closing exits once its last request is answered and nobody watches any more.
+    /// Lets a terminating API server exit once it has no requests in flight and, in versions that wait for watches, no
+    /// open watches.
     pub(super) fn may_exit(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let server = &self.servers[master];
         if server.stage != Stage::Closing || server.in_flight > 0 {
@@ -156,7 +166,8 @@ impl Api {
         }
     }
 
-    /// A standby controller manager asks for its lease only; its caches are those of a leader.
+    /// Whether the client has watches open. A standby controller manager has none: it only polls its Lease, and starts
+    /// its informers when it becomes leader.
     fn watches_beside(&self, client: ClientId) -> bool {
         match self.clients[client].kind {
             ClientKind::Elected(Component::ControllerManager, _) => self.followers.leads(client),
@@ -168,14 +179,14 @@ impl Api {
 }
 
 impl Server {
-    /// How long it takes to get its address out of the Service.
+    /// Samples how long the API server takes to remove its address from the `kubernetes` Service.
     fn deregisters_after(&self, ctx: &Ctx<'_>) -> Span {
         ctx.draw(Purpose::Deregistration, self.name, u64::from(self.starts)).span_below(DEREGISTERS_WITHIN)
     }
 }
 
 impl Client {
-    /// Whether it stands beside a server and is connected to it.
+    /// Whether this client is running on control-plane node `master` and is connected to the local API server.
     fn holds(&self, master: MasterId) -> bool {
         self.running && !self.ended && self.route == Route::Local(master) && self.link == Link::To(master)
     }

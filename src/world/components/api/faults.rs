@@ -1,4 +1,5 @@
-//! What befalls the API path short of a crash: an etcd that is full, an overload, checks that flap, a slow balancer.
+//! Injected API faults other than crashes: a full etcd, an overloaded API server, flapping health checks and a slow
+//! load balancer.
 
 use super::{Api, ApiEvent};
 use crate::base::{Span, Version};
@@ -8,40 +9,41 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::store::Change;
 
-/// Whether etcd of this version takes this write without space: deletions cost none. Source: etcd
-/// `server/etcdserver/apply`, the applier of the alarm NOSPACE and `quota.Cost`.
+/// Whether etcd of this version accepts the write while out of space. Only deletions can be accepted, as they use no
+/// quota. Source: etcd `server/etcdserver/apply`, the NOSPACE alarm's applier and `quota.Cost`.
 pub(super) fn needs_no_space(change: &Change, etcd: Version) -> bool {
     deletes_without_space(etcd) && matches!(change, Change::RemovePod { .. } | Change::DeleteNode { .. })
 }
 
-/// What nature does to the API path, beside the signals that stop its servers.
+/// A fault, or a recovery from one, that affects the API servers, etcd's quota or the API load balancer. Signals that
+/// stop API servers are handled separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ApiDisturbance {
-    /// etcd has reached its quota of space (the alarm NOSPACE), or the alarm is disarmed.
+    /// etcd exceeds its space quota and raises the NOSPACE alarm, or the alarm is disarmed.
     EtcdFull {
-        /// Whether it is full.
+        /// `true` raises the NOSPACE alarm, and `false` disarms it.
         full: bool,
     },
-    /// The API's load balancer acts so much later than usual on what it finds or is told; zero mends it.
+    /// The API load balancer applies health changes and deregistrations with this extra delay. Zero clears the fault.
     BalancerLags(Span),
-    /// A write waits so long at a master's API server before that takes it up; zero for one that is not overloaded.
+    /// An API server is overloaded, so writes wait before it processes them.
     Overload {
-        /// Which master.
+        /// The control-plane node whose API server is overloaded.
         master: MasterId,
-        /// How long.
+        /// How long each write waits. Zero clears the fault.
         wait: Span,
     },
-    /// The checks that the API's load balancer makes of a master's server fail and pass in turn.
+    /// The load balancer's health checks of an API server alternate between failing and passing.
     BalancerFlaps {
-        /// Which master.
+        /// The control-plane node whose health checks flap.
         master: MasterId,
-        /// For how long they fail, and for how long they pass; `None` mends it.
+        /// How long the checks fail, and how long they then pass. `None` clears the fault.
         turns: Option<(Span, Span)>,
     },
 }
 
 impl Api {
-    /// Nature acts.
+    /// Applies an injected fault or recovery.
     pub fn befalls(&mut self, what: ApiDisturbance, ctx: &mut Ctx<'_>) {
         match what {
             ApiDisturbance::EtcdFull { full } => self.set_etcd_full(full, ctx),
@@ -51,8 +53,8 @@ impl Api {
         }
     }
 
-    /// etcd has no space, or has again: writes but deletions are refused (500), reads and health go on. Leases and
-    /// heartbeats are writes.
+    /// Sets whether etcd is out of space. While it is, writes other than deletions fail with HTTP 500, including Lease
+    /// renewals and heartbeats. Reads and health checks still succeed.
     pub fn set_etcd_full(&mut self, full: bool, ctx: &mut Ctx<'_>) {
         self.etcd_full = full;
         for master in self.servers.ids() {
@@ -63,22 +65,23 @@ impl Api {
         }
     }
 
-    /// What the load balancer has found, and what it was told, it acts on so much later than it would.
+    /// Adds `by` to the time that the load balancer takes to apply health changes and deregistrations.
     pub fn balancer_lags(&mut self, by: Span) {
         self.rotation.lag = by;
     }
 
-    /// A write waits so long at this server before it is taken up.
+    /// Simulates overload by delaying each write to this API server by `wait`. Lease renewals are exempt.
     pub fn set_queue(&mut self, master: MasterId, wait: Span) {
         self.servers[master].queue = wait;
     }
 
-    /// Checks of this server fail and pass in turn, or are as they should be again.
+    /// Makes the load balancer's health checks of this API server alternately fail and pass for the durations in
+    /// `turns`. `None` restores normal checks.
     pub fn balancer_flaps(&mut self, master: MasterId, turns: Option<(Span, Span)>, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
         server.turns = turns;
         server.flap += 1;
-        // The first turn is a failing one.
+        // `flap_turns` inverts this, so flapping begins with a failing period.
         server.unseen = false;
         match turns {
             Some(_) => self.flap_turns(master, self.servers[master].flap, ctx),

@@ -1,4 +1,4 @@
-//! Measuring clients at the door: each request over a connection of its own.
+//! API access for synthetic probes, which open a new connection for each request.
 
 use super::Api;
 use super::client::DIAL_TIMEOUT;
@@ -9,12 +9,13 @@ use crate::world::messages::effects::Ctx;
 use crate::world::store::ApiError;
 
 impl Api {
-    /// Which server a new connection from outside the cluster reaches: this one, or the load balancer's pick.
-    /// `key` names its draws.
+    /// Opens a connection from outside the cluster to `target`, or through the load balancer if `target` is `None`.
+    /// `key` selects the random samples. Returns the API server reached and the time that the load balancer spent on
+    /// other targets first.
     ///
     /// # Errors
-    /// How the connection fails, and after how long; a refusal takes a `round_trip` and the load balancer's retries.
-    /// Else the server, and how long the load balancer waited for others before.
+    /// Returns the connection error and how long the attempt took. A refusal takes one `round_trip` plus the load
+    /// balancer's retries.
     pub fn knock(
         &mut self,
         target: Option<MasterId>,
@@ -37,10 +38,10 @@ impl Api {
         })
     }
 
-    /// A measuring client's write reaches a server, which counts it among its requests in flight.
+    /// Accepts a synthetic probe's write at an API server and counts it among the requests in flight.
     ///
     /// # Errors
-    /// When its process has ended, or has too much to do, or its etcd has no space.
+    /// Fails if the API server has exited or is overloaded, or if etcd is out of space.
     pub fn takes_probe(&mut self, master: MasterId) -> Result<(), ApiError> {
         let server = &mut self.servers[master];
         if !server.runs() {
@@ -56,7 +57,7 @@ impl Api {
         Ok(())
     }
 
-    /// A measuring client's write is done with, or its client has gone.
+    /// Releases the API server's slot for a synthetic probe's write that has completed or was abandoned.
     pub fn lets_probe_go(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         self.release(master, ctx);
     }

@@ -1,4 +1,5 @@
-//! Connections: dialled through the load balancer or to the local server, pinned until they break.
+//! Client connections to API servers, made through the load balancer or locally, and pinned to one server until they
+//! break.
 
 use super::client::{DIAL_TIMEOUT, Link, Parked, Route, SILENCE_NOTICED};
 use super::{Api, ApiEvent, skew};
@@ -12,7 +13,7 @@ use crate::world::store::ApiError;
 use crate::world::tables::watch::ClientKind;
 
 impl Api {
-    /// A client's process starts: it connects.
+    /// Starts a client's process at `version` and connects it to an API server.
     pub fn client_starts(&mut self, client: ClientId, version: Version, ctx: &mut Ctx<'_>) {
         self.catch_up(client, ctx);
         self.awaits(client, ctx);
@@ -28,7 +29,7 @@ impl Api {
         self.tell_observers(client, ctx);
     }
 
-    /// At the start of a run: the client's process runs and is connected already.
+    /// Sets up a client that is already running and connected at the start of a run.
     pub fn client_began(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         self.clients[client].running = true;
         if let Ok(master) = self.pick(client, ctx) {
@@ -38,7 +39,8 @@ impl Api {
         self.tell_observers(client, ctx);
     }
 
-    /// Tells observers whether a client is served, when that has changed. Operators' tools connect only to ask.
+    /// Emits a trace event if the client has gained or lost API service. Upgrade tools are skipped, because they
+    /// connect only on demand.
     fn tell_observers(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let served = self.clients[client].served && matches!(self.clients[client].link, Link::To(_));
         let who = &mut self.clients[client];
@@ -48,7 +50,7 @@ impl Api {
         }
     }
 
-    /// A client's process ends; its connection with it.
+    /// Stops a client's process and closes its connection.
     pub fn client_stops(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         self.catch_up(client, ctx);
         self.awaits(client, ctx);
@@ -61,8 +63,9 @@ impl Api {
         }
     }
 
-    /// Which server a new connection of this client reaches, or how it fails. The seconds that a load balancer waits
-    /// for a silent target before it tries another are too few for any component to notice.
+    /// Returns the API server that a new connection from this client reaches, or the connection error. The time that a
+    /// load balancer spends on an unresponsive target before trying another is ignored, as it is too short to affect
+    /// any component.
     fn pick(&mut self, client: ClientId, ctx: &Ctx<'_>) -> Result<MasterId, ApiError> {
         let who = &mut self.clients[client];
         who.dials += 1;
@@ -77,7 +80,7 @@ impl Api {
         if self.servers[master].accepts() { Ok(master) } else { Err(ApiError::Refused) }
     }
 
-    /// Makes a connection now, or says how that fails and after how long.
+    /// Connects the client to an API server. On failure, returns the error and how long the attempt took.
     pub(super) fn dial(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Result<MasterId, (ApiError, Span)> {
         self.catch_up(client, ctx);
         match self.pick(client, ctx) {
@@ -103,7 +106,8 @@ impl Api {
         who.failures = 0;
         who.generation += 1;
         let (client_version, server) = (who.version, self.servers[master].version);
-        // A server that stops without its etcd takes connections, and nothing passes through them.
+        // A terminating API server without etcd accepts connections but serves nothing, so it cannot violate version
+        // skew.
         if self.servers[master].etcd && !skew::allows(who.kind, client_version, server) {
             ctx.note(Fact::SkewBroken { master, server, client: client_version });
         }
@@ -111,7 +115,7 @@ impl Api {
         self.resume_watch(client, ctx);
     }
 
-    /// A client without a connection tries again.
+    /// Tries to reconnect a disconnected client, and arranges another attempt if that fails.
     pub(super) fn redials(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let who = &self.clients[client];
         if !who.running || who.link != Link::Broken {
@@ -147,7 +151,7 @@ impl Api {
         who.redial_wait(wasted, retry, |base| draw.span_below(base))
     }
 
-    /// The attempts that a parked client has made up to now.
+    /// Accounts for the connection attempts that a parked client (see `Parked`) would have made up to now.
     #[inline]
     pub(super) fn catch_up(&mut self, client: ClientId, ctx: &Ctx<'_>) {
         if let Some(parked) = self.clients[client].parked.filter(|parked| parked.next < ctx.now) {
@@ -157,7 +161,8 @@ impl Api {
         }
     }
 
-    /// Counts a client's attempts from the `next` one on; when the first comes that is not past.
+    /// Counts the client's failed connection attempts from `next` until now, and returns the time of the following
+    /// attempt.
     fn attempts(&mut self, client: ClientId, mut next: Time, ctx: &Ctx<'_>) -> Time {
         let wasted = self.one_way(client, ctx) * 2;
         while next < ctx.now {
@@ -168,7 +173,7 @@ impl Api {
         next
     }
 
-    /// A master's server listens: its own clients find it at their next attempt.
+    /// Schedules the next connection attempt of each parked local client, now that its API server is listening.
     pub(super) fn unpark(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             if self.clients[client].route != Route::Local(master) {
@@ -183,8 +188,8 @@ impl Api {
         }
     }
 
-    /// The server of a client behind the load balancer takes no more requests: the next ones go to another, or the client
-    /// dials on. What is under way is still answered.
+    /// Moves a load-balanced client off an API server that accepts no more requests. The client connects to another
+    /// server or keeps retrying. Its requests in flight are still answered.
     pub(super) fn moves_on(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         match self.pick(client, ctx) {
             Ok(other) => self.connected(client, other, ctx),
@@ -192,15 +197,16 @@ impl Api {
         }
     }
 
-    /// A connection closes under its client, who knows at once, and watches again at once: only a refusal makes it wait.
-    /// Source: client-go `tools/cache/reflector.go`, the loop of watch.
+    /// Closes the client's connection. The client notices and re-establishes its watch immediately, and backs off only
+    /// if that fails. Source: client-go `tools/cache/reflector.go`, the watch loop.
     pub(super) fn breaks(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         if self.clients[client].link != Link::Broken {
             self.is_without_connection(client, true, ctx);
         }
     }
 
-    /// A client has to dial again; `cuts`: what was under way has failed.
+    /// Marks the client as disconnected and schedules a reconnect if it has watches. If `cuts` is set, its requests in
+    /// flight fail.
     fn is_without_connection(&mut self, client: ClientId, cuts: bool, ctx: &mut Ctx<'_>) {
         self.awaits(client, ctx);
         let who = &mut self.clients[client];
@@ -228,7 +234,8 @@ impl Api {
         }
     }
 
-    /// A server's connections end: closed, or (not `closed`) silent.
+    /// Ends all connections to an API server. If `closed` is set the clients see the close; otherwise their connections
+    /// hang.
     pub(super) fn cut_clients_of(&mut self, master: MasterId, closed: bool, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             match self.clients[client].link {
@@ -239,7 +246,8 @@ impl Api {
         }
     }
 
-    /// A client's peer falls silent; it finds out after its pings, or after TCP has given up.
+    /// Makes the client's connection hang. The client detects this through HTTP/2 pings, failed heartbeats or the TCP
+    /// timeout.
     pub(super) fn hangs(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let Link::To(master) = self.clients[client].link else { return };
         self.awaits(client, ctx);
@@ -256,7 +264,7 @@ impl Api {
         self.tell_observers(client, ctx);
     }
 
-    /// A silent peer is heard again before its client gave up.
+    /// Recovers a hung connection if the network path is restored before the client has given up on it.
     fn thaws(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         if let Link::Hung(master) = self.clients[client].link {
             let node = self.servers[master].node;
@@ -271,7 +279,7 @@ impl Api {
         }
     }
 
-    /// Tells a client's component whether its writes are stored.
+    /// Recomputes whether the client's writes succeed, and notifies its component of any change.
     pub(super) fn tell_clients_state(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let who = &self.clients[client];
         let served = match who.link {
@@ -283,7 +291,7 @@ impl Api {
         };
         let who = &mut self.clients[client];
         if matches!(who.link, Link::To(_)) && who.running {
-            // What an earlier want of service would have led to no longer counts.
+            // Cancel any `FindsSilence` event scheduled for an earlier outage.
             who.generation += 1;
             who.gave_up &= !served;
             let generation = who.generation;
@@ -295,13 +303,13 @@ impl Api {
         self.tell_observers(client, ctx);
     }
 
-    /// A client gives up a connection whose other side does not answer.
+    /// Closes a connection that the client has found to be unresponsive.
     pub(super) fn finds_silence(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         self.clients[client].gave_up = true;
         self.breaks(client, ctx);
     }
 
-    /// Tells all clients of a server whether their writes are stored.
+    /// Notifies all clients of this API server whether their writes succeed.
     pub(super) fn tell_clients_of(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             if self.clients[client].link == Link::To(master) {
@@ -310,7 +318,8 @@ impl Api {
         }
     }
 
-    /// The same for leaders' processes alone, which must renew every two seconds.
+    /// Notifies only the leader-elected clients of this API server whether their writes succeed. They notice an outage
+    /// early because they renew their Lease every two seconds.
     pub(super) fn tell_elected_of(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             let who = &self.clients[client];
@@ -320,7 +329,8 @@ impl Api {
         }
     }
 
-    /// Clients and servers lose each other, or find each other again (the network table says which).
+    /// Updates connections and health checks after the network path to the API servers was cut or restored
+    /// (`ctx.net.api_cut`).
     pub fn path_changed(&mut self, ctx: &mut Ctx<'_>) {
         for client in self.clients.ids() {
             if self.clients[client].route != Route::Balanced {
@@ -336,10 +346,10 @@ impl Api {
         }
     }
 
-    /// A host's power or link has changed: its server's peers, and its own clients.
+    /// Updates the connections from and to a host after its power or network link has changed.
     pub fn host_changed(&mut self, node: crate::world::ids::NodeId, ctx: &mut Ctx<'_>) {
         let reaches = ctx.net.reaches(node);
-        // Who is connected to a master may stand anywhere.
+        // If the host runs an API server, clients on any host can be affected.
         let concerned: Vec<ClientId> = match self.servers.iter().any(|server| server.node == node) {
             true => self.clients.ids().collect(),
             false => self.followers.on_host(node).collect(),
@@ -369,8 +379,8 @@ impl Api {
         }
     }
 
-    /// Whether a client whose request has failed may be answered at its next try, though nothing changes until then: it
-    /// dials anew, at once or when it gives a silent connection up.
+    /// Whether retrying a failed request could succeed without any other change in the cluster, because reconnecting
+    /// could reach a healthy API server.
     pub fn may_answer(&self, client: ClientId, ctx: &Ctx<'_>) -> bool {
         let takes = |master: MasterId| {
             let server = &self.servers[master];
@@ -380,10 +390,10 @@ impl Api {
         goes_on && self.servers.ids().any(takes)
     }
 
-    /// Whether an operator's request would be answered now; it dials if it has no connection.
+    /// Checks whether a request from an upgrade tool would be answered now, connecting first if necessary.
     ///
     /// # Errors
-    /// How the request would fail.
+    /// Returns the error with which the request would fail.
     pub fn probe(&mut self, client: ClientId, ctx: &mut Ctx<'_>) -> Result<(), ApiError> {
         let master = match self.clients[client].link {
             Link::To(master) => master,
@@ -397,7 +407,7 @@ impl Api {
     }
 }
 
-/// Whether packets leave the host of a client.
+/// Whether the client's host is connected to the network.
 fn is_linked(kind: ClientKind, ctx: &Ctx<'_>) -> bool {
     match kind {
         ClientKind::Kubelet(node) | ClientKind::Proxy(node) | ClientKind::Router(_, node) => ctx.net.reaches(node),

@@ -1,4 +1,4 @@
-//! The API path: clients' connections, the load balancer, API servers, requests under way, watch deliveries.
+//! The Kubernetes API path: client connections, the load balancer, API servers, requests in flight and watches.
 //!
 //! ```text
 //! client --token bucket--> connection (pinned) --> API server --> its etcd member --> commit
@@ -41,132 +41,134 @@ use crate::world::spec::Balance;
 use crate::world::store::Revision;
 use crate::world::tables::watch::ClientKind;
 
-/// What API servers and their load balancer tell who is connected.
+/// A notification from the API servers or their load balancer to other simulated components.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ApiNotice {
-    /// A request has reached this server; its etcd member takes it up.
+    /// An API server has accepted a write request, which its etcd member should now propose.
     Propose(MasterId, RequestId),
-    /// This server's listener or readiness has changed.
+    /// This API server started or stopped listening, or its readiness changed.
     ServerChanged(MasterId),
-    /// This client's writes are stored again (true), or not for the time being: no connection, a server that is down,
-    /// an etcd without a leader for longer than a renewal takes.
+    /// The client's writes succeed again (`true`) or currently fail (`false`). Writes fail if the client has no
+    /// connection, its API server is down, or etcd has had no leader for longer than a Lease renewal takes.
     ClientServed(ClientId, bool),
-    /// The load balancer has cut its connections to this server.
+    /// The load balancer has closed its connections to this API server.
     BalancerCuts(MasterId),
 }
 
-/// Inside the API path.
+/// A scheduled event of the API servers, their clients or their load balancer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ApiEvent {
-    /// A request reaches its server.
+    /// A request reaches its API server.
     Arrives(RequestId),
-    /// The webhooks that were asked about a request have answered, or have not in time.
+    /// The admission webhooks called for a request have all responded or timed out.
     Admitted(RequestId),
-    /// A request's client stops waiting for an answer.
+    /// A request times out without a response.
     TimesOut(RequestId),
-    /// A watch delivers everything up to a revision. The world moves the cursor and tells the component.
+    /// A watch delivers all events up to a revision. `World` handles this by advancing the client's watch cursor and
+    /// notifying its component.
     Delivers {
-        /// To whom.
+        /// The client that receives the watch events.
         client: ClientId,
-        /// Up to here.
+        /// The last revision delivered.
         revision: Revision,
     },
-    /// A client without a connection tries again.
+    /// A disconnected client tries to reconnect.
     Redials {
-        /// The client.
+        /// The client that reconnects.
         client: ClientId,
-        /// Of which link.
+        /// The event is ignored unless this matches the client's current connection generation.
         generation: u32,
     },
-    /// A client finds out that its peer has fallen silent, or does not answer.
+    /// A client detects that its API server is unresponsive and closes the connection.
     FindsSilence {
-        /// The client.
+        /// The client that detects the dead connection.
         client: ClientId,
-        /// Of which link.
+        /// The event is ignored unless this matches the client's current connection generation.
         generation: u32,
     },
-    /// A starting server opens its listener.
+    /// A starting API server begins to listen.
     Listens {
-        /// The master.
+        /// The API server's control-plane node.
         master: MasterId,
-        /// Of which life.
+        /// The event is ignored unless this matches the API server's current process generation.
         generation: u32,
     },
-    /// A listening server is ready.
+    /// A listening API server becomes ready (`/readyz` succeeds).
     Readies {
-        /// The master.
+        /// The API server's control-plane node.
         master: MasterId,
-        /// Of which life.
+        /// The event is ignored unless this matches the API server's current process generation.
         generation: u32,
     },
-    /// A leaving server closes its listener.
+    /// An API server that is shutting down closes its listener.
     StopsListening {
-        /// The master.
+        /// The API server's control-plane node.
         master: MasterId,
-        /// Of which life.
+        /// The event is ignored unless this matches the API server's current process generation.
         generation: u32,
     },
-    /// A closing server is killed at the end of its grace.
+    /// An API server that is shutting down exits, or is killed at the end of its termination grace period.
     Killed {
-        /// The master.
+        /// The API server's control-plane node.
         master: MasterId,
-        /// Of which life.
+        /// The event is ignored unless this matches the API server's current process generation.
         generation: u32,
     },
-    /// The kubelet gives up on a server whose etcd is gone.
+    /// An API server without etcd is restarted because its liveness probe failed or its startup timed out.
     LivenessFails {
-        /// The master.
+        /// The API server's control-plane node.
         master: MasterId,
-        /// Of which alarm.
+        /// The event is ignored unless this matches the API server's current liveness generation.
         generation: u32,
     },
-    /// A server that was restarted starts.
+    /// An API server starts again after a liveness failure.
     Starts {
-        /// The master.
+        /// The API server's control-plane node.
         master: MasterId,
-        /// Of which life.
+        /// The event is ignored unless this matches the API server's current process generation.
         generation: u32,
     },
-    /// A server's etcd has been gone for longer than its health check waits for an answer.
+    /// An API server's etcd health check starts to fail, because etcd has been unavailable for longer than the check's
+    /// timeout.
     EtcdMissed {
-        /// The master.
+        /// The API server's control-plane node.
         master: MasterId,
-        /// Of which stall.
+        /// Identifies the etcd outage. The event is ignored if that outage has ended.
         generation: u32,
     },
-    /// A server's etcd has been gone for longer than a lease renewal takes: its clients notice.
+    /// An API server's clients notice an etcd outage, because it has lasted longer than a Lease renewal takes.
     StallNoticed {
-        /// The master.
+        /// The API server's control-plane node.
         master: MasterId,
-        /// Of which stall.
+        /// Identifies the etcd outage. The event is ignored if that outage has ended.
         generation: u32,
     },
-    /// The wish to take a target out of the load balancer has taken effect.
+    /// The deregistration of an API server from the load balancer takes effect.
     Deregistered {
-        /// The master.
+        /// The control-plane node being deregistered.
         master: MasterId,
-        /// Of which registration.
+        /// The event is ignored unless this matches the load balancer target's current registration count.
         generation: u32,
     },
-    /// The load balancer's checks of a server that flaps begin to fail, or to pass.
+    /// The load balancer's flapping health checks of an API server switch between failing and passing.
     Flaps {
-        /// The master.
+        /// The API server's control-plane node.
         master: MasterId,
-        /// Of which flap.
+        /// Identifies the flapping fault. The event is ignored if that fault was replaced or cleared.
         generation: u32,
     },
-    /// The load balancer's checks have changed a target's standing.
+    /// The load balancer marks an API server healthy or unhealthy after enough consecutive health checks.
     Marked {
-        /// The master.
+        /// The API server's control-plane node.
         master: MasterId,
-        /// Of which finding.
+        /// The event is ignored unless this matches the load balancer target's current health generation.
         generation: u32,
-        /// Whether it is in use from now on.
+        /// Whether the API server receives new connections from now on.
         used: bool,
     },
 }
 
-/// The API path's state.
+/// The state of all API servers, their load balancer, their clients and the requests in flight.
 #[derive(Clone, Debug)]
 pub struct Api {
     clients: IdVec<ClientId, Client>,
@@ -174,16 +176,16 @@ pub struct Api {
     rotation: Rotation,
     requests: Requests,
     admission: Admission,
-    /// Whose watches follow what.
+    /// Tracks which clients receive which watch events.
     followers: publish::Followers,
-    /// What was last told of how many servers answer.
+    /// The counts last reported in `Fact::ApiServes`: API servers that respond, and API servers in rotation.
     told: (u32, u32),
-    /// etcd has no space: it takes deletions only.
+    /// Whether etcd has exceeded its space quota and accepts at most deletions.
     etcd_full: bool,
 }
 
 impl Api {
-    /// The servers of these machines, down, and their load balancer without targets.
+    /// Creates one stopped API server for each of `machines`, and a load balancer with no target in rotation yet.
     pub fn new(machines: &[NodeId], version: Version, ctx: &Ctx<'_>) -> Api {
         let mut api = Api {
             clients: IdVec::new(),
@@ -199,7 +201,8 @@ impl Api {
         api
     }
 
-    /// The server of one master more, down, and its target, which may not belong to the load balancer yet.
+    /// Adds a stopped API server for a new control-plane node. `registered` says whether it is already a load balancer
+    /// target.
     pub fn add_server(&mut self, node: NodeId, version: Version, registered: bool, ctx: &Ctx<'_>) {
         let index = self.servers.len() as u64;
         let interval = ctx.spec.control_plane.load_balancer.interval;
@@ -216,19 +219,20 @@ impl Api {
         });
     }
 
-    /// A client whose process does not run yet. Its id must be the watch table's.
+    /// Adds an API client whose process is not running yet. The returned id must match the client's id in the watch
+    /// table.
     pub fn add_client(&mut self, kind: ClientKind, name: Name, route: Route, version: Version) -> ClientId {
         let client = self.clients.push(Client::new(kind, name, route, version));
         self.followers.add(kind, client);
         client
     }
 
-    /// The rate (requests a second) and burst that an operator's tool sets for its client.
+    /// Sets the client-side rate limit of an upgrade tool's API client, as (requests per second, burst).
     pub fn set_rate(&mut self, client: ClientId, rate: (u32, u32)) {
         self.clients[client].set_rate(rate);
     }
 
-    /// The start of a run: all servers are ready and in use, all running clients connected.
+    /// Sets up the steady state at the start of a run: all API servers are ready and in the load balancer's rotation.
     pub fn begin(&mut self, ctx: &mut Ctx<'_>) {
         for master in self.servers.ids() {
             let server = &mut self.servers[master];
@@ -242,7 +246,7 @@ impl Api {
         self.tell_availability(ctx);
     }
 
-    /// One of its own events; `Delivers` is the world's.
+    /// Handles a scheduled event, ignoring it if it is stale. `ApiEvent::Delivers` is handled by `World` instead.
     pub fn step(&mut self, event: ApiEvent, ctx: &mut Ctx<'_>) {
         match event {
             ApiEvent::Arrives(request) => self.arrives(request, ctx),
@@ -314,13 +318,13 @@ impl Api {
         self.servers[master].generation == generation
     }
 
-    /// Whether a new request to this server would be answered.
+    /// Whether this API server would respond to a new request: it is reachable, listening and has a working etcd.
     fn answers(&self, master: MasterId, ctx: &Ctx<'_>) -> bool {
         let server = &self.servers[master];
         server.accepts() && server.etcd && !ctx.net.etcd_cut && ctx.net.reaches(server.node)
     }
 
-    /// Tells observers how many servers in rotation answer, when that has changed.
+    /// Emits a trace event if the number of API servers in rotation, or the number of those that respond, has changed.
     fn tell_availability(&mut self, ctx: &mut Ctx<'_>) {
         let candidates = match ctx.net.api_cut {
             true => Vec::new(),
@@ -334,38 +338,38 @@ impl Api {
         }
     }
 
-    /// One network delay of a client's request.
+    /// Samples the one-way network delay for the client's current request.
     fn one_way(&self, client: ClientId, ctx: &Ctx<'_>) -> Span {
         let client = &self.clients[client];
         ctx.spec.timings.network.sample(&mut ctx.draw(Purpose::Network, client.name, u64::from(client.sent)))
     }
 
-    /// Whether a master's API server process runs, listening or not.
+    /// Whether the API server process on this control-plane node is running, even if it is not listening.
     pub fn is_running(&self, master: MasterId) -> bool {
         self.servers[master].runs()
     }
 
-    /// Whether a server that is started on a master now would find the port taken, and die.
+    /// Whether an API server still holds the port on this control-plane node, so that a new one would fail to start.
     pub fn holds_port(&self, master: MasterId) -> bool {
         self.servers[master].holds_port()
     }
 
-    /// Whether a master's API server is ready; for the master's static pods.
+    /// Whether the API server on this control-plane node is ready. Used for the status of the node's static pods.
     pub fn is_ready(&self, master: MasterId) -> bool {
         self.servers[master].stage == server::Stage::Ready
     }
 
-    /// The version of a master's API server, and whether it accepts requests.
+    /// Returns the version of the API server on this control-plane node, and whether it accepts connections.
     pub fn server(&self, master: MasterId) -> (Version, bool) {
         (self.servers[master].version, self.servers[master].accepts())
     }
 
-    /// All servers that accept requests now: their versions.
+    /// Returns the versions of all API servers that currently accept connections.
     pub fn live_versions(&self) -> impl Iterator<Item = Version> + '_ {
         self.servers.iter().filter(|server| server.accepts()).map(|server| server.version)
     }
 
-    /// The server that a client is connected to.
+    /// Returns the API server that the client is connected to, even if that connection has silently died.
     pub fn connected_to(&self, client: ClientId) -> Option<MasterId> {
         match self.clients[client].link {
             client::Link::To(master) | client::Link::Hung(master) => Some(master),
@@ -373,14 +377,14 @@ impl Api {
         }
     }
 
-    /// Since when a client's writes have not been stored; `None` while they are.
+    /// Returns since when the client's writes have been failing, or `None` if they currently succeed.
     pub fn unserved_since(&self, client: ClientId) -> Option<Time> {
         let client = &self.clients[client];
         let served = client.served && matches!(client.link, client::Link::To(_));
         (!served).then_some(client.unserved_since)
     }
 
-    /// How many clients have no writes stored.
+    /// Returns the number of running clients whose writes currently fail.
     pub fn unserved(&self) -> usize {
         let waits = |client: &ClientId| {
             let client = &self.clients[*client];
@@ -389,13 +393,14 @@ impl Api {
         self.clients.ids().filter(waits).count()
     }
 
-    /// Masters that are the load balancer's targets, or that new connections still go to, as bits.
+    /// Returns a bit set of the control-plane nodes that are registered with the load balancer or still receive new
+    /// connections.
     pub fn balanced(&self) -> u64 {
         let targets = self.rotation.backends.entries().filter(|(_, backend)| backend.registered || backend.used);
         targets.fold(0, |set, (master, _)| set | 1_u64.checked_shl(master.0).unwrap_or(0))
     }
 
-    /// A new machine has a master's place: the load balancer's target again.
+    /// Registers a control-plane node with the load balancer again, for example after its machine was replaced.
     pub fn register(&mut self, master: MasterId) {
         let backend = &mut self.rotation.backends[master];
         backend.registered = true;
@@ -403,7 +408,8 @@ impl Api {
         backend.registration += 1;
     }
 
-    /// What health checks of a server would find has changed: the mark follows when enough of them have found it.
+    /// Re-evaluates the load balancer's health check of an API server. If the result changed, schedules the time at
+    /// which the target is marked healthy or unhealthy.
     fn check_health(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let balancer = &ctx.spec.control_plane.load_balancer;
         let server = &self.servers[master];
@@ -443,7 +449,8 @@ impl Api {
         self.tell_availability(ctx);
     }
 
-    /// The operator takes a master out of the load balancer; new connections avoid it a lag later.
+    /// Deregisters a control-plane node from the load balancer. New connections avoid it after the deregistration
+    /// delay.
     pub fn deregister(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let backend = &mut self.rotation.backends[master];
         backend.registered = false;

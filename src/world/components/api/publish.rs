@@ -1,4 +1,4 @@
-//! Watches: which clients follow what, and when a committed write reaches them.
+//! Watches: which clients watch which objects, and when a committed write is delivered to them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,22 +12,25 @@ use crate::world::purpose::Purpose;
 use crate::world::store::{Component, PodObject, Revision, Touched};
 use crate::world::tables::watch::ClientKind;
 
-/// Whose watches follow what.
+/// The clients that receive watch events, and the state of deliveries to them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Followers {
-    /// Each machine's kubelet.
+    /// The API client of each node's kubelet.
     kubelets: IdVec<NodeId, Option<ClientId>>,
-    /// What runs on each machine, in order.
+    /// The clients that run on each node, sorted by node.
     on_host: BTreeSet<(NodeId, ClientId)>,
-    /// kube-proxies that are kept up: those of nodes that user traffic passes.
+    /// Clients that watch endpoints: routers, and the kube-proxies of nodes that carry client traffic.
     proxies: Vec<ClientId>,
-    /// The leading process of each component.
+    /// The current leader of each leader-elected component, indexed by `Component`.
     leading: [Option<ClientId>; 2],
-    /// When each client's last delivery arrives (events of one watch come in order), and how many it had.
+    /// For each client, the arrival time of its latest delivery (to keep watch events in order) and its number of
+    /// deliveries.
     busy_until: IdVec<ClientId, (Time, u64)>,
-    /// What comes, and when, to clients at work: they look at it when they are done, and nothing happens before.
+    /// Deliveries buffered for busy clients, with their arrival times. A busy client reads them only when it finishes
+    /// its work, so they need no scheduled events.
     coming: BTreeMap<ClientId, VecDeque<(Time, Revision)>>,
-    /// Every delivery is an event. For tests: outcomes must be the same.
+    /// Schedules an event for every delivery, even to busy clients. Tests use this to check that buffering does not
+    /// change results.
     eager: bool,
 }
 
@@ -54,7 +57,7 @@ impl Followers {
         self.on_host.range(first..).take_while(move |(host, _)| *host == node).map(|(_, client)| *client)
     }
 
-    /// Whether this is the leading process of its component.
+    /// Whether the client is the current leader of its component.
     pub(super) fn leads(&self, client: ClientId) -> bool {
         self.leading.contains(&Some(client))
     }
@@ -66,7 +69,7 @@ impl Followers {
 }
 
 impl Api {
-    /// The process begins to lead, and deliveries go to no other; or it ends.
+    /// Records that `client` became or stopped being the leader of `component`. Only the leader receives watch events.
     pub fn leads(&mut self, component: Component, client: ClientId, leads: bool) {
         let leading = &mut self.followers.leading[component as usize];
         if leads {
@@ -76,13 +79,13 @@ impl Api {
         }
     }
 
-    /// A machine is gone for good: its proxy follows nothing any more.
+    /// Stops watch deliveries to the kube-proxy of a node that was permanently removed.
     pub fn forget_proxy(&mut self, client: ClientId) {
         self.followers.drop_proxy(client);
     }
 
-    /// A write was committed as the newest revision: everyone whose watch follows what it touched will hear. A client
-    /// at work looks up only when it is done: until then a delivery is no event.
+    /// Delivers the newest committed revision to every client that watches an object it changed. For proxies that are
+    /// busy according to `at_work`, the delivery is buffered instead of scheduled as an event.
     pub fn publish(&mut self, at_work: impl Fn(ClientId) -> bool, ctx: &mut Ctx<'_>) {
         let revision = ctx.store.revision();
         let before = Revision(revision.0 - 1);
@@ -94,7 +97,9 @@ impl Api {
                     let now = ctx.store.pods().now(pod);
                     let same = ctx.store.pods().at(pod, before).is_some_and(|old| same_wish(&old, &now));
                     scheduler |= !same;
-                    // Where a node can be lost whose kubelet is connected, others write what the kubelet says.
+                    // Status-only changes normally come from the kubelet itself and need no delivery. If a webhook can
+                    // reject Lease renewals, a connected node can be considered lost, and other clients then overwrite
+                    // its pod statuses.
                     if !same || ctx.spec.asks_about_leases() {
                         kubelet = kubelet.or(now.node);
                     }
@@ -123,7 +128,7 @@ impl Api {
         }
     }
 
-    /// A watch hears all that it has missed, or was spared.
+    /// Delivers all revisions that the client's watch has missed or that were skipped as irrelevant to it.
     pub(crate) fn resume_watch(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let follows = match self.clients[client].kind {
             ClientKind::Kubelet(_) | ClientKind::Proxy(_) | ClientKind::Router(..) => true,
@@ -155,14 +160,16 @@ impl Api {
         }
     }
 
-    /// A client at work looks up: what has come meanwhile.
+    /// Consumes the buffered deliveries that have reached a busy client by `now`, and returns the latest revision among
+    /// them.
     pub fn looks_up(&mut self, client: ClientId, now: Time) -> Option<Revision> {
         let coming = self.followers.coming.get_mut(&client)?;
         let many = coming.partition_point(|(at, _)| *at <= now);
         coming.drain(..many).next_back().map(|(_, revision)| revision)
     }
 
-    /// A client's work, or its connection, ends: what is still to come to it are events from now on.
+    /// Turns the client's buffered deliveries that have not arrived yet into scheduled events. Called when the client
+    /// stops being busy or loses its connection.
     pub fn awaits(&mut self, client: ClientId, ctx: &mut Ctx<'_>) {
         let Some(coming) = self.followers.coming.get_mut(&client) else { return };
         let arrived = coming.partition_point(|(at, _)| *at <= ctx.now);
@@ -171,19 +178,20 @@ impl Api {
         }
     }
 
-    /// For tests: every delivery is an event.
+    /// Disables buffering, so that every watch delivery is a scheduled event. For tests.
     #[cfg(test)]
     pub fn delivers_eagerly(&mut self) {
         self.followers.eager = true;
     }
 
-    /// Whether a delivery still reaches its client.
+    /// Whether a watch delivery can reach the client, that is, whether it is running and connected.
     pub fn is_delivered(&self, client: ClientId) -> bool {
         self.clients[client].running && matches!(self.clients[client].link, Link::To(_))
     }
 }
 
-/// Whether a pod changed in nothing that its kubelet or the scheduler acts on: only in what the kubelet itself said.
+/// Whether two versions of a pod have the same node and deletion state, so that neither its kubelet nor the scheduler
+/// needs to act.
 fn same_wish(old: &PodObject, new: &PodObject) -> bool {
     old.node == new.node && old.deleting == new.deleting && old.grace == new.grace && old.gone == new.gone
 }

@@ -1,7 +1,7 @@
-//! The way of a new connection through the load balancer: to a server that takes it, or to a failure.
+//! Routing of a new connection through the API load balancer.
 //!
-//! Some balancers try another target where one refuses or does not answer; what was sent on a connection that stands is
-//! beyond their help.
+//! Some load balancers try another target if one refuses the connection or does not respond. They never retry requests
+//! sent on an established connection.
 
 use super::Api;
 use super::client::DIAL_TIMEOUT;
@@ -12,11 +12,11 @@ use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
 impl Api {
-    /// The server that a new connection reaches, and how long others kept the load balancer waiting before. `key` names
-    /// its draws.
+    /// Returns the API server that a new connection reaches, and the time that the load balancer spent on unresponsive
+    /// targets first. `name` and `ordinal` select the random samples.
     ///
     /// # Errors
-    /// How the last try failed, and after how long.
+    /// Returns the error of the last attempt and the time until the failure.
     pub(super) fn reach(
         &mut self,
         (name, ordinal): (Name, u64),
@@ -24,7 +24,7 @@ impl Api {
     ) -> Result<(MasterId, Span), (ApiError, Span)> {
         let balancer = &ctx.spec.control_plane.load_balancer;
         let (mut tried, mut waited) = (Vec::new(), Span::ZERO);
-        // Without a target the load balancer refuses at once.
+        // A load balancer with no targets refuses the connection immediately.
         let mut failure = (ApiError::Refused, Span::ZERO);
         while tried.len() as u64 <= u64::from(balancer.next_tries) && waited < DIAL_TIMEOUT {
             let name = if tried.is_empty() { name } else { name.part(tried.len() as u64) };
@@ -45,8 +45,8 @@ impl Api {
         Err(failure)
     }
 
-    /// The servers that new connections end at: all in rotation, or those that take them where the load balancer finds
-    /// one of these for every client.
+    /// Returns the API servers at which new connections can end up: all those in rotation, or only those that accept
+    /// connections if the load balancer's retries always find one.
     pub(super) fn ends(&self, ctx: &Ctx<'_>) -> Vec<MasterId> {
         let balancer = &ctx.spec.control_plane.load_balancer;
         let mut all = self.rotation.candidates(balancer);
@@ -57,7 +57,7 @@ impl Api {
         all
     }
 
-    /// Whether a connection to a server is made.
+    /// Whether the API server is reachable and accepts connections.
     pub(super) fn is_open(&self, master: MasterId, ctx: &Ctx<'_>) -> bool {
         let server = &self.servers[master];
         ctx.net.reaches(server.node) && server.accepts()
@@ -71,7 +71,8 @@ mod tests {
     use crate::world::testkit::small_spec;
     use std::sync::Arc;
 
-    /// How new connections fare while one of three masters is silent and still in rotation.
+    /// Returns the outcomes of 40 new connections while one of three control-plane nodes is powered off but still in
+    /// rotation.
     fn reached(next_tries: u32, connect_timeout: Span) -> Vec<Result<(MasterId, Span), (ApiError, Span)>> {
         let mut spec = small_spec();
         let balancer = &mut spec.control_plane.load_balancer;
@@ -83,7 +84,7 @@ mod tests {
         (0..40).map(|ordinal| api.reach((Name::new("client"), ordinal), &world.ctx())).collect()
     }
 
-    // AWS Classic Load Balancers user guide, BackendConnectionErrors.
+    // Source: AWS Classic Load Balancers user guide, BackendConnectionErrors.
     #[test]
     fn a_balancer_that_tries_another_target_finds_a_server_and_takes_its_time() {
         let found = reached(1, Span::secs(4));

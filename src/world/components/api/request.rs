@@ -1,4 +1,4 @@
-//! Requests under way: each in its place from the moment it is sent until etcd has done with it.
+//! Storage for API requests in flight, from when they are sent until etcd has finished with them.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,48 +8,49 @@ use crate::world::ids::{ClientId, MasterId, RequestId};
 use crate::world::messages::effects::Reply;
 use crate::world::store::Change;
 
-/// A request under way.
+/// An API write request in flight.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Pending {
-    /// Who asked.
+    /// The client that sent the request.
     pub client: ClientId,
-    /// The server that it went to.
+    /// The API server that the request was sent to.
     pub server: MasterId,
-    /// What it asks.
+    /// The requested write.
     pub change: Change,
-    /// Who wants to know how it went; `Reply::Never` once that is answered.
+    /// Where to send the result. Set to `Reply::Never` once the client has been answered.
     pub reply: Reply,
-    /// Whether a server has taken it up (and so counts it among its requests in flight).
+    /// Whether an API server is processing the request and counts it among its requests in flight.
     pub taken: bool,
-    /// Whether it has waited its turn at a server that is overloaded.
+    /// Whether the request has already waited out the delay of an injected overload.
     pub queued: bool,
-    /// Whether etcd has it: it must stay until etcd says how it ended, even if nobody waits any more.
+    /// Whether the write was proposed to etcd. It must then be kept until etcd reports the outcome, even if the client
+    /// has given up.
     pub proposed: bool,
-    /// Whether admission webhooks are being asked about it.
+    /// Whether the request is waiting for admission webhooks.
     pub admitting: bool,
-    /// Which of them have failed.
+    /// The admission webhook calls that failed for this request.
     pub failed: Vec<Failed>,
 }
 
-/// All requests under way. Ids are never used twice: an event of a request that is done finds nothing.
+/// All API requests in flight. Ids are never reused, so an event for a completed request finds no entry.
 ///
-/// A request that failed for its client stays until etcd has committed it, which for a few never happens.
+/// A request that has failed for its client is kept until etcd commits it, which for a few requests never happens.
 #[derive(Clone, Debug, Default)]
 pub struct Requests {
     next: u32,
     pending: Pool<Option<Pending>>,
     under_way: usize,
-    /// Where each request is, from the newest back to the oldest of these that is under way.
+    /// Index into `pending` for each recent request, newest first. `None` marks a completed request.
     recent: VecDeque<Option<u32>>,
-    /// Where those are that have stayed for too long for that.
+    /// Maps request ids to indexes into `pending`, for long-lived requests that were moved out of `recent`.
     older: BTreeMap<u32, u32>,
 }
 
-/// For each request under way, so many that are done may lie between them.
+/// Maximum length of `Requests::recent` per request in flight. Beyond that, the oldest entries move to `older`.
 const SPARSEST: usize = 32;
 
 impl Requests {
-    /// Adds a request.
+    /// Adds a request and returns its new id.
     #[inline]
     pub fn add(&mut self, pending: Pending) -> RequestId {
         self.recent.push_front(Some(self.pending.put(Some(pending))));
@@ -57,7 +58,7 @@ impl Requests {
         self.next += 1;
         RequestId(self.next - 1)
     }
-    /// A request, unless it is done.
+    /// Returns the request, or `None` if it has completed.
     #[inline]
     pub fn get_mut(&mut self, id: RequestId) -> Option<&mut Pending> {
         let place = match self.recent.get(self.age(id)) {
@@ -66,7 +67,7 @@ impl Requests {
         };
         self.pending[place].as_mut()
     }
-    /// Ends a request.
+    /// Removes and returns the request, or returns `None` if it has already completed.
     #[inline]
     pub fn remove(&mut self, id: RequestId) -> Option<Pending> {
         let place = match self.recent.get_mut(self.age(id)) {
@@ -82,7 +83,7 @@ impl Requests {
         self.pending.free(place);
         self.pending[place].take()
     }
-    /// Requests under way that match, in order.
+    /// Returns the ids of the requests in flight for which `wanted` is true, oldest first.
     pub fn matching(&self, wanted: impl Fn(&Pending) -> bool) -> Vec<RequestId> {
         let recent = (self.next - self.recent.len() as u32..).zip(self.recent.iter().rev());
         let recent = recent.filter_map(|(id, place)| Some((id, (*place)?)));
@@ -91,7 +92,7 @@ impl Requests {
             .map(|(id, _)| RequestId(id))
             .collect()
     }
-    /// How many have come after this one.
+    /// Returns the number of requests added after `id`, which is its index in `recent`.
     fn age(&self, id: RequestId) -> usize {
         self.next.wrapping_sub(id.0).wrapping_sub(1) as usize
     }

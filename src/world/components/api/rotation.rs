@@ -1,44 +1,45 @@
-//! The load balancer in front of the API servers: which of them new connections go to.
+//! Target selection in the load balancer in front of the API servers.
 //!
-//! Health checks are not events. When what a check would find changes, the tick at which enough of them in a row have
-//! found it is computed, and only that moment is scheduled.
+//! Individual health checks are not simulated. When the check result changes, the time at which the healthy or
+//! unhealthy threshold is reached is computed, and only that event is scheduled.
 
 use crate::base::{IdVec, Span, Time};
 use crate::engine::Draw;
 use crate::world::ids::MasterId;
 use crate::world::spec::{ApiBalancerSpec, Balance};
 
-/// One target.
+/// The load balancer's state for one API server target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Backend {
-    /// Checks of it fall on `phase + k * interval`.
+    /// Health checks of this target run at `phase + k * interval`.
     pub(super) phase: Time,
-    /// Whether it belongs to the load balancer at all.
+    /// Whether the target is registered with the load balancer.
     pub(super) registered: bool,
-    /// Whether new connections go to it.
+    /// Whether the target is in rotation and receives new connections.
     pub(super) used: bool,
-    /// Whether a check would pass.
+    /// Whether a health check of the target would pass now.
     pub(super) passes: bool,
-    /// Pending changes of an older finding do not count.
+    /// Incremented when `passes` changes, so that stale `Marked` events are ignored.
     pub(super) generation: u32,
-    /// Registrations and deregistrations so far; those pending of an older one do not count.
+    /// Number of registrations and deregistrations so far. Used to ignore stale `Deregistered` events.
     pub(super) registration: u32,
-    /// It has given away the address that one master holds, until its machine is up again.
+    /// Whether the node has given up the API's virtual IP address. Cleared when its machine is up again.
     pub(super) resigned: bool,
 }
 
-/// What the load balancer believes.
+/// The API load balancer's view of its targets.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rotation {
     pub(super) backends: IdVec<MasterId, Backend>,
-    /// Who had the last new connection, or has the address.
+    /// The target that received the last new connection, or the holder of the virtual IP address.
     pub(super) turn: Option<MasterId>,
-    /// What every change of a target takes beyond its usual time.
+    /// Injected extra delay before any change to a target takes effect.
     pub(super) lag: Span,
 }
 
 impl Rotation {
-    /// The targets for a new connection: those in use, or all if it fails open; or the one that holds the address.
+    /// Returns the possible targets for a new connection: those in rotation, or all registered ones if none is and the
+    /// load balancer fails open. With a virtual IP address, returns only its holder.
     pub(super) fn candidates(&self, spec: &ApiBalancerSpec) -> Vec<MasterId> {
         if let Balance::Held { preferred } = spec.balance {
             return self.holder(preferred).into_iter().collect();
@@ -54,7 +55,8 @@ impl Rotation {
         self.backends.entries().filter(|(_, backend)| backend.used).map(|(master, _)| master).collect()
     }
 
-    /// The master that holds the API's address. Where none is fit for it the last one still has it.
+    /// Returns the control-plane node that holds the API's virtual IP address. If no node is healthy, the last holder
+    /// keeps it.
     pub(super) fn holder(&self, preferred: bool) -> Option<MasterId> {
         let used = self.used();
         let first = used.first().copied().or(self.turn);
@@ -65,7 +67,7 @@ impl Rotation {
         }
     }
 
-    /// The target of a new connection, if there is one besides those that were `tried` for it.
+    /// Picks the target for a new connection, excluding those already `tried`. Returns `None` if there is none.
     pub(super) fn pick(
         &mut self,
         spec: &ApiBalancerSpec,
@@ -78,7 +80,7 @@ impl Rotation {
         let pick = match (spec.balance, self.turn) {
             (Balance::Held { .. }, _) => first,
             (Balance::Random, _) => candidates[draw().below(candidates.len() as u64) as usize],
-            // Where the turn stands when a run begins is chance.
+            // Round robin starts at a random target in each run.
             (Balance::RoundRobin, None) => candidates[draw().below(candidates.len() as u64) as usize],
             (Balance::RoundRobin, Some(last)) => *candidates.iter().find(|master| **master > last).unwrap_or(&first),
         };
@@ -86,8 +88,8 @@ impl Rotation {
         Some(pick)
     }
 
-    /// When checks, finding from `now` on the opposite of what they found before, will have marked the target.
-    /// `silent`: a failing check fails by its time-out.
+    /// Returns when the target reaches the healthy or unhealthy threshold, given that its health check result changed
+    /// at `now`. `silent` means that failing checks time out rather than being refused.
     pub(super) fn marked_at(&self, target: MasterId, spec: &ApiBalancerSpec, now: Time, silent: bool) -> Time {
         let backend = self.backends[target];
         let threshold = if backend.passes { spec.healthy } else { spec.unhealthy };
@@ -115,7 +117,7 @@ mod tests {
         }
     }
 
-    // HAProxy configuration manual, balance: roundrobin.
+    // Source: HAProxy configuration manual, balance: roundrobin.
     #[test]
     fn in_turn_each_target_in_use_gets_the_same_share_and_one_that_is_out_gets_none() {
         let mut fake = FakeCluster::new(small_spec(), 7);

@@ -1,4 +1,4 @@
-//! Servers at work: requests taken up, passed to etcd, answered; processes that start, drain and exit.
+//! API request processing (accept, pass to etcd, respond), and the start and exit of API server processes.
 
 use super::client::{Link, REQUEST_TIMEOUT, RETRY_AFTER};
 use super::faults::needs_no_space;
@@ -15,7 +15,7 @@ use crate::world::purpose::Purpose;
 use crate::world::store::{ApiError, Change};
 
 impl Api {
-    /// A component sends a write.
+    /// Sends a write request from a client, connecting first if necessary.
     pub fn submit(&mut self, request: Request, ctx: &mut Ctx<'_>) {
         let Request { client, change, reply } = request;
         if !self.clients[client].running {
@@ -61,7 +61,7 @@ impl Api {
         let server = &mut self.servers[master];
         match self.clients[client].link {
             Link::To(to) if to == master => {}
-            // It waited for its token, and its client has dialled another server since.
+            // The client connected to another API server while the request was waiting for the rate limiter.
             Link::To(to) => {
                 pending.server = to;
                 return ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(id)));
@@ -89,7 +89,7 @@ impl Api {
         }
     }
 
-    /// A request that was admitted goes to its server's etcd.
+    /// Passes an admitted request to the API server's etcd member.
     pub(super) fn proposes(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.get_mut(id) else { return };
         let master = pending.server;
@@ -104,12 +104,13 @@ impl Api {
         ctx.notify(Notice::Api(ApiNotice::Propose(master, id)));
     }
 
-    /// The server's etcd client waits for an etcd that it can reach; the request's own deadline ends that.
+    /// Leaves a request waiting for etcd to become reachable, until the request times out.
     fn hangs_in_etcd(&mut self, id: RequestId, ctx: &mut Ctx<'_>) {
         ctx.after(REQUEST_TIMEOUT, Event::Api(ApiEvent::TimesOut(id)));
     }
 
-    /// The servers reach etcd again: what hangs there goes on (the etcd client's WaitForReady).
+    /// Resumes the requests that were waiting for etcd, now that it is reachable again (the etcd client's
+    /// WaitForReady).
     pub fn etcd_reached(&mut self, ctx: &mut Ctx<'_>) {
         let hanging = self.requests.matching(|pending| pending.taken && !pending.proposed && !pending.admitting);
         for id in hanging {
@@ -121,13 +122,13 @@ impl Api {
         }
     }
 
-    /// etcd is done with a request: `Ok` when it is committed. Returns the server that took it up, and the change that
-    /// the store must now apply.
+    /// Handles etcd's result for a request, which is `Ok` if it was committed. For a committed request, returns the API
+    /// server that processed it and the change that the store must now apply.
     pub fn stored(&mut self, id: RequestId, result: Outcome, ctx: &mut Ctx<'_>) -> Option<(MasterId, Change)> {
         let pending = self.requests.get_mut(id)?;
         match result {
             Ok(()) => {}
-            // Its member takes no clients; the etcd client waits until one does (WaitForReady).
+            // The etcd member is refusing connections. The etcd client waits until one accepts (WaitForReady).
             Err(ApiError::Refused) => {
                 pending.proposed = false;
                 self.hangs_in_etcd(id, ctx);
@@ -139,19 +140,19 @@ impl Api {
             }
         }
         let change = match &mut pending.change {
-            // Nobody reads a change here once it is stored.
+            // Move the list instead of cloning it: the pending request's copy is not read after the commit.
             Change::Endpoints { app, pods } => Change::Endpoints { app: *app, pods: std::mem::take(pods) },
             change => change.clone(),
         };
         Some((pending.server, change))
     }
 
-    /// Who sent a request that is under way.
+    /// Returns the client that sent the request, if the request is still in flight.
     pub(crate) fn sender(&mut self, id: RequestId) -> Option<ClientId> {
         self.requests.get_mut(id).map(|pending| pending.client)
     }
 
-    /// The store has applied a committed change, or refused it: the client hears.
+    /// Completes a request and responds to its client after the store has applied or rejected the committed change.
     pub fn applied(&mut self, id: RequestId, result: Outcome, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.remove(id) else { return };
         if pending.taken {
@@ -164,7 +165,8 @@ impl Api {
         Self::answer(pending.reply, result, back, ctx);
     }
 
-    /// A request fails for its client. etcd may still commit it: then it stays here until that is known.
+    /// Fails a request for its client. If it was already proposed, etcd may still commit it, so it is kept until the
+    /// outcome is known.
     pub(super) fn fails(&mut self, id: RequestId, error: ApiError, ctx: &mut Ctx<'_>) {
         let Some(pending) = self.requests.get_mut(id) else { return };
         let (server, reply, taken) = (pending.server, pending.reply, pending.taken);
@@ -214,9 +216,10 @@ impl Api {
         ctx.at(at, Event::Answer { to, result });
     }
 
-    /// A server's process starts on this machine.
+    /// Starts the API server process of control-plane node `master` on machine `node`.
     pub fn start(&mut self, master: MasterId, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
-        // What has closed its listener is in nobody's way; its last watches end a little early here.
+        // A previous process that has closed its listener would not block the new one. As a simplification it exits
+        // now, which ends its remaining watches slightly early.
         self.exits(master, ctx);
         let server = &mut self.servers[master];
         server.node = node;
@@ -266,7 +269,7 @@ impl Api {
         }
     }
 
-    /// A server's process gets a signal.
+    /// Delivers SIGTERM or SIGKILL to an API server process.
     pub fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
         match (server.stage, signal) {
@@ -287,10 +290,11 @@ impl Api {
         }
     }
 
-    /// The process is gone; connections to it close, unless its host has fallen silent before.
+    /// Ends the API server process. Its connections are closed, except that remote clients hang if the host is
+    /// unreachable.
     pub(super) fn exits(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[master];
-        // A restart that was due is off, too.
+        // This also cancels any scheduled restart.
         server.generation += 1;
         server.liveness += 1;
         if server.stage == Stage::Down {
@@ -298,7 +302,7 @@ impl Api {
         }
         server.stage = Stage::Down;
         server.in_flight = 0;
-        // Whoever waits finds its connection closed.
+        // Queued requests are retried now and find their connection closed.
         for id in std::mem::take(&mut server.waiting) {
             ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(id)));
         }
@@ -316,7 +320,7 @@ impl Api {
         ctx.notify(Notice::Api(ApiNotice::ServerChanged(master)));
     }
 
-    /// Its etcd member serves again, or no longer.
+    /// Tells an API server that its etcd member has started or stopped serving requests.
     pub fn etcd_serves(&mut self, master: MasterId, serves: bool, ctx: &mut Ctx<'_>) {
         let serves = serves && !ctx.net.etcd_cut;
         let server = &mut self.servers[master];
@@ -344,8 +348,8 @@ impl Api {
         self.check_health(master, ctx);
     }
 
-    /// Without etcd the kubelet's liveness probe fails until it restarts the server; one that is starting gives up by
-    /// itself, and is restarted, too.
+    /// Schedules the restart of an API server that has no etcd. A ready server is killed by its liveness probe, and one
+    /// that is still starting exits by itself.
     fn watch_liveness(&mut self, master: MasterId, ctx: &mut Ctx<'_>) {
         let flags = &ctx.spec.control_plane.api_server;
         if !flags.liveness {
@@ -362,7 +366,8 @@ impl Api {
         ctx.at(at, Event::Api(ApiEvent::LivenessFails { master, generation }));
     }
 
-    /// The clients of a server are without service from now on, though most will only notice if it lasts.
+    /// Records `now` as the time at which writes began to fail for this API server's clients. Most clients notice only
+    /// if the outage lasts.
     pub(super) fn mark_unserved(&mut self, master: MasterId, now: Time) {
         for client in self.clients.iter_mut() {
             if client.link == Link::To(master) && client.served {

@@ -1,4 +1,4 @@
-//! An API server's life: start-up, readiness, shutdown in the real order, liveness restarts.
+//! State of an API server process: startup, readiness, shutdown stages, concurrency limits and liveness restarts.
 
 use std::collections::VecDeque;
 
@@ -6,57 +6,59 @@ use crate::base::{Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, RequestId};
 
-/// Period of the kubelet's liveness probe of a static API server pod. Source: kubeadm and kops manifests.
+/// Period of the liveness probe of the kube-apiserver static pod. Source: kubeadm and kops manifests.
 pub(super) const LIVENESS_PERIOD: Span = Span::secs(10);
-/// A server that reaches no etcd gives up its start after this long. Source: apiserver
+/// A starting API server exits after this long if it cannot reach etcd. Source: apiserver
 /// `pkg/storage/storagebackend/factory/etcd3.go`, dialTimeout.
 pub(super) const START_GIVES_UP: Span = Span::secs(20);
-/// Its health checks wait so long for etcd. Source: apiserver `pkg/storage/storagebackend/config.go`
-/// DefaultHealthcheckTimeout, DefaultReadinessTimeout.
+/// Timeout of the API server's etcd health and readiness checks. Source: apiserver
+/// `pkg/storage/storagebackend/config.go` DefaultHealthcheckTimeout, DefaultReadinessTimeout.
 pub(super) const ETCD_CHECK_TIMEOUT: Span = Span::secs(2);
-/// A restarted process waits 10 s, 20 s, ... 300 s from its second restart on. Source: kubelet `MaxContainerBackOff`.
+/// Initial restart backoff: from the second restart on, the kubelet waits 10 s, 20 s, and so on up to 300 s.
+/// Source: kubelet `MaxContainerBackOff`.
 const BACKOFF_BASE: Span = Span::secs(10);
 const BACKOFF_MAX: Span = Span::secs(300);
-/// Writes that a server works on at a time; more are refused. Source: `--max-mutating-requests-inflight`.
+/// Maximum concurrent writes per API server. Without API Priority and Fairness, further writes are rejected.
+/// Source: `--max-mutating-requests-inflight`.
 const WRITES_MAX: u32 = 200;
-/// With priority and fairness: requests of all kinds; more wait for a seat. Source: apiserver `pkg/server/config.go`, the
-/// sum of `--max-requests-inflight` and `--max-mutating-requests-inflight`.
+/// Maximum concurrent requests of all kinds under API Priority and Fairness; further requests are queued. Source:
+/// apiserver `pkg/server/config.go`, the sum of `--max-requests-inflight` and `--max-mutating-requests-inflight`.
 const SEATS: u32 = 600;
 
-/// Where an API server stands.
+/// Lifecycle stage of an API server process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// No process.
+    /// The process is not running.
     Down,
-    /// Not listening yet.
+    /// The process is running but not listening yet.
     Starting,
-    /// Listens; `/readyz` is red until its caches are filled from etcd.
+    /// Listening, but `/readyz` fails until the caches are filled from etcd.
     Listening,
-    /// `/readyz` is green.
+    /// Listening, and `/readyz` succeeds.
     Ready,
-    /// SIGTERM has come; `/readyz` is red, all else goes on for the shutdown delay.
+    /// SIGTERM was received. `/readyz` fails, but requests are still served during the shutdown delay.
     Leaving,
-    /// The listener is closed; requests in flight are finished.
+    /// The listener is closed, and requests in flight are being completed.
     Closing,
 }
 
-/// What a leaving server waits for before it closes its listener.
+/// The deadlines that a terminating API server waits for before it closes its listener.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Leaving {
-    /// The shutdown delay ends.
+    /// When the shutdown delay ends.
     pub(super) delayed_until: Time,
-    /// Its address is out of the `kubernetes` Service, or it gives that up.
+    /// When the API server has removed its address from the `kubernetes` Service's endpoints, or gives up trying.
     pub(super) listed_until: Time,
 }
 
 impl Leaving {
-    /// From when on it does not listen.
+    /// Returns when the API server closes its listener.
     pub(super) fn ends(self) -> Time {
         self.delayed_until.max(self.listed_until)
     }
 }
 
-/// What a request finds at a server.
+/// Whether an API server can process a new request now, queues it or rejects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Room {
     Free,
@@ -64,44 +66,45 @@ pub(super) enum Room {
     Refused,
 }
 
-/// One API server.
+/// The state of the API server on one control-plane node.
 #[derive(Clone, Debug)]
 pub(super) struct Server {
     pub(super) name: Name,
     pub(super) node: NodeId,
     pub(super) version: Version,
     pub(super) stage: Stage,
-    /// Events of an earlier life, or of a wish given up, do not count.
+    /// Incremented when the process starts, receives SIGTERM or exits, so that stale lifecycle events are ignored.
     pub(super) generation: u32,
-    /// The same for the liveness alarm alone.
+    /// Incremented when etcd availability changes or the process stops, so that stale liveness and etcd outage events
+    /// are ignored.
     pub(super) liveness: u32,
-    /// Its etcd member serves.
+    /// Whether the API server's etcd member is serving requests.
     pub(super) etcd: bool,
-    /// Its health checks say that etcd does not.
+    /// Whether the API server's etcd health check is failing.
     pub(super) etcd_missed: bool,
-    /// Since when its etcd member runs without a leader.
+    /// Since when the API server's etcd member has been running without a leader.
     pub(super) leaderless: Option<Time>,
-    /// From when on its watch caches are filled.
+    /// When the watch caches are filled and can deliver events again.
     pub(super) caches_from: Time,
-    /// While it leaves: until when it listens.
+    /// During shutdown, the deadlines until which the API server keeps listening.
     pub(super) leaving: Leaving,
-    /// While it closes: a client behind the load balancer watches on.
+    /// During shutdown, whether a client behind the load balancer still has a watch open, which delays the exit.
     pub(super) watched: bool,
-    /// Requests in flight.
+    /// Number of requests being processed.
     pub(super) in_flight: u32,
-    /// Requests that wait for a seat, the first first.
+    /// Requests queued by API Priority and Fairness, oldest first.
     pub(super) waiting: VecDeque<RequestId>,
-    /// Starts so far: the ordinal of its draws.
+    /// Number of process starts so far. Keys their random samples.
     pub(super) starts: u32,
-    /// Liveness restarts so far.
+    /// Number of restarts caused by liveness failures.
     pub(super) restarts: u32,
-    /// How long a write waits before it is taken up.
+    /// Injected overload: how long each write waits before the API server processes it.
     pub(super) queue: Span,
-    /// The load balancer's checks of it fail, whatever it answers.
+    /// Injected fault: whether the load balancer's health checks currently fail regardless of the API server's state.
     pub(super) unseen: bool,
-    /// For how long they do, and for how long they do not.
+    /// Injected flapping: how long the load balancer's health checks fail, and how long they then pass.
     pub(super) turns: Option<(Span, Span)>,
-    /// Turns of an older flap do not count.
+    /// Incremented when a flapping fault is set or cleared, so that stale `Flaps` events are ignored.
     pub(super) flap: u32,
 }
 
@@ -132,7 +135,7 @@ impl Server {
         }
     }
 
-    /// Whether a connection is accepted.
+    /// Whether the API server accepts new connections.
     pub(super) fn accepts(&self) -> bool {
         match self.stage {
             Stage::Listening | Stage::Ready | Stage::Leaving => true,
@@ -140,8 +143,8 @@ impl Server {
         }
     }
 
-    /// Whether there is room for one more request, and where not, whether that waits or is refused. Renewals of leases
-    /// have seats of their own. Source: KEP-1040, priority levels leader-election and node-high.
+    /// Decides whether a new request is processed, queued or rejected. Under API Priority and Fairness, Lease renewals
+    /// (`renews`) have their own seats. Source: KEP-1040, priority levels leader-election and node-high.
     pub(super) fn room(&self, renews: bool) -> Room {
         if self.in_flight < WRITES_MAX {
             return Room::Free;
@@ -153,7 +156,7 @@ impl Server {
         }
     }
 
-    /// Whether a new process would find the port taken.
+    /// Whether this process still holds the port, so that a new API server could not bind it.
     pub(super) fn holds_port(&self) -> bool {
         match self.stage {
             Stage::Starting | Stage::Listening | Stage::Ready | Stage::Leaving => true,
@@ -161,12 +164,12 @@ impl Server {
         }
     }
 
-    /// Whether its process runs.
+    /// Whether the API server process is running.
     pub(super) fn runs(&self) -> bool {
         self.stage != Stage::Down
     }
 
-    /// How long the kubelet waits before it starts the process again after a liveness kill.
+    /// Returns the kubelet's backoff before it restarts the API server after a liveness failure.
     pub(super) fn restart_wait(&self) -> Span {
         match self.restarts {
             0 | 1 => Span::ZERO,
@@ -174,7 +177,8 @@ impl Server {
         }
     }
 
-    /// When the liveness probe gives up on a server that fails from `now` on; probes fall on `phase + k * period`.
+    /// Returns when the liveness probe reaches `failures` consecutive failures if it fails from `now` on. The probe
+    /// runs at `phase + k * LIVENESS_PERIOD`.
     pub(super) fn liveness_kill(phase: Time, now: Time, failures: u32) -> Time {
         now.next_tick(phase, LIVENESS_PERIOD) + LIVENESS_PERIOD * u64::from(failures.saturating_sub(1))
     }

@@ -1,4 +1,4 @@
-//! The version skew policy, connection by connection.
+//! Checks of the Kubernetes version skew policy for each connection to an API server.
 //!
 //! Source: Kubernetes documentation, "Version Skew Policy".
 
@@ -6,12 +6,12 @@ use crate::base::Version;
 use crate::world::behaviour::Behaviour;
 use crate::world::tables::watch::ClientKind;
 
-/// How many minors a controller manager or scheduler may be older than the API server it talks to.
+/// Maximum number of minor versions by which a controller manager or scheduler may be older than its API server.
 const ELECTED_SKEW: u16 = 1;
-/// How many minors two API servers of one cluster may be apart.
+/// Maximum difference in minor version between two API servers of one cluster.
 const SERVERS_SKEW: u16 = 1;
 
-/// Whether a process of this kind and version may talk to an API server of that version.
+/// Whether the skew policy allows a client of this kind at version `client` to use an API server at version `server`.
 pub(super) fn allows(kind: ClientKind, client: Version, server: Version) -> bool {
     let older = match kind {
         ClientKind::Kubelet(_) => Behaviour::of(client).kubelet_skew,
