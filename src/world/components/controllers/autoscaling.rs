@@ -1,8 +1,8 @@
-//! Horizontal pod autoscaler: `spec.replicas` of a Deployment follows the load of its pods.
+//! HorizontalPodAutoscaler (HPA): adjusts a Deployment's `spec.replicas` to the load on its pods.
 //!
-//! Source: `pkg/controller/podautoscaler/horizontal.go`, `replica_calculator.go`; `pkg/apis/autoscaling/v2/defaults.go`.
-//! A sync that would find what the one before found costs nothing: the next that can find anything else follows from
-//! what has changed (pods, rates, metrics, the window of past recommendations).
+//! Source: `pkg/controller/podautoscaler/horizontal.go`, `replica_calculator.go`;
+//! `pkg/apis/autoscaling/v2/defaults.go`. Syncs that cannot change the result are skipped. The next relevant sync is
+//! derived from changes to pods, request rates, metrics availability and the stabilization window.
 
 use super::ControllersEvent;
 use super::desk::Desk;
@@ -13,50 +13,51 @@ use crate::world::messages::event::Event;
 use crate::world::spec::HpaSpec;
 use crate::world::store::Change;
 
-/// Time between two syncs. Source: `--horizontal-pod-autoscaler-sync-period`.
+/// Interval between HPA syncs. Source: `--horizontal-pod-autoscaler-sync-period`.
 const SYNC: Span = Span::secs(15);
-/// A metric that is off by no more than one part of so many is on target.
+/// Reciprocal of the HPA tolerance: a metric within one tenth of its target causes no scaling.
 /// Source: `--horizontal-pod-autoscaler-tolerance` 0.1.
 const TOLERANCE: u128 = 10;
-/// Fewer pods are wanted only once no sync within this time has wanted more.
+/// Scale-down stabilization window: the HPA scales down only to the highest recommendation within this time.
 /// Source: `--horizontal-pod-autoscaler-downscale-stabilization`.
 const STABILIZATION: Span = Span::mins(5);
-/// From a change of load until the metrics show it. Source: metrics-server `--metric-resolution`.
+/// Delay until a change in load appears in the metrics. Source: metrics-server `--metric-resolution`.
 const RESOLUTION: Span = Span::secs(15);
-/// Most pods that one sync adds, or that many times as many if that is more.
+/// Scale-up limit per sync, as (pods to add, factor to multiply by). The larger result applies.
 /// Source: `autoscaling/v2` `defaults.go` scaleUp policies.
 const UP_MOST: (u32, u32) = (4, 2);
 
-/// One app's autoscaler.
+/// The state of one workload's HorizontalPodAutoscaler.
 #[derive(Clone, Debug)]
 struct Scaler {
     app: AppId,
     hpa: HpaSpec,
-    /// What it recommended, and from which sync on; the last one stands.
+    /// Recent replica recommendations, each with the time of the sync that first made it. The last one is current.
     history: Vec<(Time, u32)>,
-    /// The next sync that may find anything new.
+    /// Time of the next scheduled sync, or `Time::NEVER` if nothing has changed.
     due: Time,
 }
 
-/// The controller.
+/// The state of the HorizontalPodAutoscaler controller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Autoscaling {
     phase: Time,
     scalers: Vec<Scaler>,
 }
 
-/// What a sync finds.
+/// The request rate and pod counts that an HPA sync observes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Load {
-    /// All requests of its app, in millionths of a request a second.
+    /// Total request rate to the workload, in millionths of a request per second.
     offered: u64,
     ready: u32,
     unready: u32,
 }
 
 impl Load {
-    /// How many pods bring the metric to its target. Source: `replica_calculator.go` `GetResourceReplicas`: pods that
-    /// are not Ready count as idle when more are wanted, so that a rollout does not grow an app.
+    /// Returns the replica count that brings the per-pod load to `target`. Source: `replica_calculator.go`
+    /// `GetResourceReplicas`. When scaling up, pods that are not Ready count as idle, so that a rollout does not cause
+    /// a scale-up.
     fn wants(self, current: u32, target: u64) -> u32 {
         let on_target = |pods: u32| {
             let full = u128::from(pods) * u128::from(target);
@@ -70,7 +71,7 @@ impl Load {
 }
 
 impl Autoscaling {
-    /// Of a process that has just begun to lead; its recommendation at first is what it finds.
+    /// Creates the controller for a new leader. Each workload's first recommendation is its current replica count.
     pub(super) fn new(phase: Time, ctx: &Ctx<'_>) -> Autoscaling {
         let scaled = ctx.spec.apps.entries().filter_map(|(app, asked)| asked.hpa.map(|hpa| (app, hpa)));
         let scaler = |(app, hpa)| {
@@ -80,14 +81,15 @@ impl Autoscaling {
         Autoscaling { phase, scalers: scaled.map(scaler).collect() }
     }
 
-    /// Its caches are filled: each app is looked at with the next sync.
+    /// Schedules the first sync of every autoscaler, once the leader's caches are synced.
     pub(super) fn begin(&mut self, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         for at in 0..self.scalers.len() {
             self.look_later(at, ctx.now, desk, ctx);
         }
     }
 
-    /// A pod of an app became Ready, or no longer is, or is new or gone.
+    /// Schedules a sync of the autoscalers that scale `app` or get their metrics from it, after one of its pods
+    /// changed.
     pub(super) fn pod_changed(&mut self, app: AppId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         for at in 0..self.scalers.len() {
             if self.scalers[at].app == app || self.scalers[at].hpa.metrics == Some(app) {
@@ -96,7 +98,8 @@ impl Autoscaling {
         }
     }
 
-    /// The first sync at or after `from` may find something new.
+    /// Schedules the first periodic sync at or after `from` for the autoscaler at index `at`, unless an earlier one is
+    /// scheduled.
     fn look_later(&mut self, at: usize, from: Time, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let tick = from.max(ctx.now + Span::nanos(1)).next_tick(self.phase, SYNC);
         let scaler = &mut self.scalers[at];
@@ -107,7 +110,7 @@ impl Autoscaling {
         }
     }
 
-    /// A sync of one app's autoscaler.
+    /// Runs one sync of the workload's HorizontalPodAutoscaler, and scales the workload if necessary.
     pub(super) fn sync(&mut self, app: AppId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let Some(at) = self.scalers.iter().position(|scaler| scaler.app == app) else { return };
         if self.scalers[at].due != ctx.now {
@@ -117,7 +120,7 @@ impl Autoscaling {
         let hpa = self.scalers[at].hpa;
         match metrics_from(hpa, desk, ctx) {
             Some(from) if from <= ctx.now => {}
-            // Without metrics nothing is scaled; one that comes back is waited for.
+            // Without metrics nothing is scaled. If the metrics source has just recovered, wait for its first metrics.
             Some(from) => return self.look_later(at, from, desk, ctx),
             None => return,
         }
@@ -135,7 +138,7 @@ impl Autoscaling {
                 load.unready += u32::from(!object.ready);
             }
         }
-        // Switched off by nobody's replicas; or no pod has metrics.
+        // Autoscaling is disabled at zero replicas, and there are no metrics without a Ready pod.
         if current == 0 || load.ready == 0 {
             return;
         }
@@ -148,19 +151,20 @@ impl Autoscaling {
         }
         if next != current {
             ctx.write(desk.client, Change::Scale { app, replicas: next }, Reply::Never);
-            // Whether it was stored, and whether more is wanted, the next sync finds.
+            // The next sync checks whether the write succeeded and whether more scaling is needed.
             self.look_later(at, ctx.now + SYNC, desk, ctx);
         }
     }
 }
 
 impl Scaler {
-    /// Takes a recommendation into the window; the highest in it, and when that leaves it if it is not the newest.
+    /// Adds a recommendation to the stabilization window. Returns the highest one in the window and, if that exceeds
+    /// `wanted`, when it expires.
     fn recommends(&mut self, wanted: u32, now: Time) -> (u32, Option<Time>) {
         if self.history.last().is_none_or(|(_, last)| *last != wanted) {
             self.history.push((now, wanted));
         }
-        // Each holds up to the sync before the next one's.
+        // A recommendation was last made one sync before its successor, and expires one stabilization window later.
         let leaves = |at: usize, history: &[(Time, u32)]| {
             history.get(at + 1).map(|(next, _)| Time::ZERO + (*next + STABILIZATION).since(Time::ZERO + SYNC))
         };
@@ -173,7 +177,7 @@ impl Scaler {
     }
 }
 
-/// From when on there are metrics, as far as anybody knows; `None`: there are none.
+/// Returns when metrics are available to the HPA, or `None` if the metrics workload has no healthy pod.
 fn metrics_from(hpa: HpaSpec, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Option<Time> {
     let Some(source) = hpa.metrics else { return Some(ctx.now) };
     let ready = ctx.store.pods_of(source).iter().filter_map(|pod| desk.pod(*pod, ctx)).filter(|pod| pod.is_healthy());
@@ -190,7 +194,8 @@ mod tests {
         Load { offered: Rate::per_sec(offered).micros(), ready, unready }
     }
 
-    /// Source: `replica_calculator_test.go`: ratio within 0.1 of one changes nothing; unready pods damp a scale-up.
+    /// Source: `replica_calculator_test.go`. A usage ratio within 0.1 of 1 changes nothing, and unready pods damp a
+    /// scale-up.
     #[test]
     fn a_load_within_a_tenth_of_its_target_changes_nothing() {
         let target = Rate::per_sec(50).micros();

@@ -1,22 +1,22 @@
-//! What the leader's caches add up to: counts per app and per ReplicaSet, kept with every change that is heard.
+//! Pod counts per workload and per ReplicaSet, updated incrementally from the leader's watch events.
 
 use crate::base::{Id, IdVec};
 use crate::world::ids::{AppId, PodId, SetId};
 use crate::world::store::{Endpoint, Phase, PodObject};
 
-/// A pod as the counts hold it.
+/// A summary of the pod state that the controllers' counts depend on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Mark {
-    /// The object was seen, gone since or not.
+    /// Whether the Pod object has ever been observed, even if it has since been removed.
     pub(super) known: bool,
-    /// The object exists.
+    /// Whether the Pod object currently exists.
     pub(super) exists: bool,
-    /// Counts for its ReplicaSet: not ended, no deletion asked for.
+    /// Whether the pod counts towards its ReplicaSet: it has not finished and is not being deleted.
     /// Source: `pkg/controller/controller_utils.go` `IsPodActive`.
     pub(super) active: bool,
-    /// Ready and not being deleted.
+    /// Whether the pod is Ready and not being deleted.
     pub(super) healthy: bool,
-    /// What its endpoint should be.
+    /// The state that the pod should have in its EndpointSlice.
     pub(super) endpoint: Endpoint,
 }
 
@@ -36,7 +36,7 @@ impl Mark {
     }
 }
 
-/// A mark in a byte: there is one for each pod that ever was.
+/// A `Mark` packed into one byte, because one is kept for every pod that ever existed.
 #[derive(Clone, Copy, Debug)]
 struct Packed(u8);
 
@@ -61,7 +61,7 @@ impl Packed {
     }
 }
 
-/// Whether the pod will never run again.
+/// Whether the pod phase is terminal (Succeeded or Failed).
 pub(super) fn has_ended(phase: Phase) -> bool {
     match phase {
         Phase::Succeeded | Phase::Failed => true,
@@ -69,8 +69,8 @@ pub(super) fn has_ended(phase: Phase) -> bool {
     }
 }
 
-/// serving = Ready; terminating = deletion asked for; ready = serving and not terminating.
-/// Source: `staging/src/k8s.io/endpointslice/utils.go` `podToEndpoint`, KEP-1672.
+/// Returns the state that the pod should have in its EndpointSlice: absent unless it is Ready, and terminating if it is
+/// Ready but being deleted. Source: `staging/src/k8s.io/endpointslice/utils.go` `podToEndpoint`, KEP-1672.
 pub(super) fn wanted_endpoint(pod: &PodObject) -> Endpoint {
     if pod.gone || has_ended(pod.phase) || !pod.ready {
         Endpoint::Absent
@@ -81,25 +81,25 @@ pub(super) fn wanted_endpoint(pod: &PodObject) -> Endpoint {
     }
 }
 
-/// An app's pods.
+/// Pod counts of one workload.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct AppCount {
-    /// Objects that exist, terminating ones included.
+    /// Number of existing pods, including terminating ones.
     pub(super) total: u32,
-    /// Ready and not being deleted.
+    /// Number of pods that are Ready and not being deleted.
     pub(super) healthy: u32,
 }
 
-/// A ReplicaSet's pods.
+/// Pod counts of one ReplicaSet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct SetCount {
-    /// Not ended and not being deleted.
+    /// Number of pods that have not finished and are not being deleted.
     pub(super) active: u32,
-    /// Of those, Ready.
+    /// Number of active pods that are Ready.
     pub(super) ready: u32,
 }
 
-/// Pods as last heard, and the counts over them.
+/// The last observed state of each pod, and the counts derived from it.
 #[derive(Clone, Debug)]
 pub(super) struct Cache {
     marks: IdVec<PodId, Packed>,
@@ -108,19 +108,19 @@ pub(super) struct Cache {
 }
 
 impl Cache {
-    /// Nothing heard yet.
+    /// Creates an empty cache for `apps` workloads.
     pub(super) fn new(apps: usize) -> Cache {
         Cache { marks: IdVec::new(), apps: (0..apps).map(|_| AppCount::default()).collect(), sets: Vec::new() }
     }
-    /// An app's pods.
+    /// Returns the pod counts of a workload.
     pub(super) fn app(&self, app: AppId) -> AppCount {
         self.apps[app]
     }
-    /// A ReplicaSet's pods.
+    /// Returns the pod counts of a ReplicaSet.
     pub(super) fn set(&self, set: SetId) -> SetCount {
         self.sets.get(set.index()).copied().unwrap_or_default()
     }
-    /// Takes a pod's newest version into the counts; returns what they held of it and what they hold now.
+    /// Updates the counts with the latest version of a pod, and returns its previous and new summary.
     pub(super) fn absorb(&mut self, pod: PodId, object: &PodObject) -> (Mark, Mark) {
         if self.sets.len() <= object.set.index() {
             self.sets.resize(object.set.index() + 1, SetCount::default());

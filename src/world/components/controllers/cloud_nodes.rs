@@ -1,7 +1,8 @@
-//! Cloud node lifecycle controller: deletes Node objects whose machine the cloud has removed.
+//! Cloud node lifecycle controller: deletes Node objects whose instance the cloud provider has removed.
 //!
-//! Source: `staging/src/k8s.io/cloud-provider/controllers/nodelifecycle/node_lifecycle_controller.go`: every
-//! `--node-monitor-period`, of the nodes that are not Ready. It leads with the controller manager here.
+//! Source: `staging/src/k8s.io/cloud-provider/controllers/nodelifecycle/node_lifecycle_controller.go`, which checks
+//! nodes that are not Ready every `--node-monitor-period`. Simplification: it shares the controller manager's leader
+//! election.
 
 use super::ControllersEvent;
 use super::desk::{Desk, Errand};
@@ -11,18 +12,18 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::store::{Change, NodeReady};
 
-/// The controller.
+/// The state of the cloud node lifecycle controller.
 #[derive(Clone, Debug)]
 pub(super) struct CloudNodes {
     phase: Time,
 }
 
 impl CloudNodes {
-    /// A controller whose checks stand at `phase + k * period`.
+    /// Creates a controller whose checks run at `phase + k * period`.
     pub(super) fn new(phase: Time) -> CloudNodes {
         CloudNodes { phase }
     }
-    /// A Node object was heard of, or a machine removed: the check that will see it.
+    /// If the node is not Ready and its instance is gone, schedules the first periodic check at or after `from`.
     pub(super) fn check(&self, node: NodeId, from: Time, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if is_due(node, desk, ctx) {
             let period = ctx.spec.control_plane.controllers.node_monitor_period;
@@ -30,13 +31,13 @@ impl CloudNodes {
             ctx.at(from.next_tick(self.phase, period), Event::Controllers(check));
         }
     }
-    /// A check.
+    /// Deletes the Node object if the node is not Ready and its instance is gone.
     pub(super) fn look(&self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if is_due(node, desk, ctx) {
             desk.run(Errand::NodeDeletion, node, Change::DeleteNode { node }, ctx);
         }
     }
-    /// The deletion failed: again at the next check.
+    /// Retries a failed Node deletion at the next periodic check.
     pub(super) fn failed(&self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         self.check(node, ctx.now + Span::nanos(1), desk, ctx);
     }

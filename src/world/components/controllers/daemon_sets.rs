@@ -1,12 +1,13 @@
-//! DaemonSet controller: one pod on each node that it suits.
+//! DaemonSet controller: runs one pod on each eligible node.
 //!
 //! Source: `pkg/controller/daemon/daemon_controller.go` `podsShouldBeOnNode`, `syncNodes`, `update.go` `rollingUpdate`.
-//! Its pods tolerate what the controller adds: not-ready and unreachable without end, unschedulable, pressure
-//! (`util/daemonset_util.go`). So cordoned and lost nodes keep theirs, and a node gets its own as it registers. A dead
-//! node's pod counts as unavailable: with `maxUnavailable` 1 it alone halts a rollout.
+//! The controller adds tolerations for the not-ready and unreachable taints (without a time limit) and for the
+//! unschedulable and pressure taints (`util/daemonset_util.go`). Cordoned and unreachable nodes therefore keep their
+//! pods, and a new node gets its pod when it registers. The pod of a dead node counts as unavailable, which is enough
+//! to block a rollout with `maxUnavailable` 1.
 //!
-//! Only nodes of which something was heard are looked at; all of them while a new template rolls out. Ours: nodes in the
-//! order of their machines, where the real one takes them in the order of a Go map.
+//! A sync examines only nodes that changed, or all nodes during a rollout. Simplification: nodes are processed in id
+//! order, whereas the real controller uses Go map order.
 
 use std::collections::BTreeSet;
 
@@ -21,27 +22,27 @@ use crate::world::messages::event::Event;
 use crate::world::spec::RolloutKind;
 use crate::world::store::{Change, DeploymentObject, PodObject};
 
-/// Most pods that one sync creates or deletes. Source: `daemon_controller.go` `BurstReplicas`.
+/// Maximum number of pods that one sync creates or deletes. Source: `daemon_controller.go` `BurstReplicas`.
 const BURST: usize = 250;
 
-/// An app's pods for one node.
+/// A DaemonSet's pod counts for one node.
 #[derive(Clone, Copy, Debug, Default)]
 struct Count {
-    /// Objects that exist.
+    /// Number of existing pods, including terminating ones.
     exist: u16,
-    /// Those not being deleted.
+    /// Number of pods that have not finished and are not being deleted.
     active: u16,
 }
 
-/// One DaemonSet; of other apps nothing is ever in it.
+/// The controller's state for one DaemonSet.
 #[derive(Clone, Debug, Default)]
 struct Daemon {
     nodes: Vec<Count>,
-    /// Nodes to look at.
+    /// Nodes to examine in the next sync.
     dirty: BTreeSet<NodeId>,
-    /// Nodes whose pod's creation has not been heard of.
+    /// Nodes with a pod creation that the watch has not confirmed yet.
     created: BTreeSet<NodeId>,
-    /// Pods whose deletion has not been heard of.
+    /// Pods whose deletion the watch has not confirmed yet.
     deleted: Vec<PodId>,
 }
 
@@ -54,19 +55,19 @@ impl Daemon {
     }
 }
 
-/// The controller.
+/// The state of the DaemonSet controller.
 #[derive(Clone, Debug)]
 pub(super) struct DaemonSets {
     apps: Vec<(AppId, Daemon)>,
 }
 
 impl DaemonSets {
-    /// Nothing heard yet.
+    /// Creates empty state for each DaemonSet in the scenario.
     pub(super) fn new(ctx: &Ctx<'_>) -> DaemonSets {
         let apps = ctx.spec.apps.entries().filter(|(_, app)| app.is_daemon());
         DaemonSets { apps: apps.map(|(app, _)| (app, Daemon::default())).collect() }
     }
-    /// Whether there is any.
+    /// Whether the scenario has no DaemonSets.
     pub(super) fn is_empty(&self) -> bool {
         self.apps.is_empty()
     }
@@ -75,7 +76,8 @@ impl DaemonSets {
         self.apps.iter_mut().find(|(of, _)| *of == app).map(|(_, daemon)| daemon)
     }
 
-    /// A pod was heard of; whether that concerns its DaemonSet.
+    /// Updates the counts and expectations for an observed pod change. Returns whether the pod's DaemonSet needs a
+    /// sync.
     pub(super) fn pod_changed(&mut self, app: AppId, pod: PodId, (old, new): (Mark, Mark), ctx: &Ctx<'_>) -> bool {
         let Some(daemon) = self.daemon(app) else { return false };
         let Some(node) = ctx.store.index_of(pod).map(NodeId) else { return false };
@@ -95,7 +97,7 @@ impl DaemonSets {
         !same
     }
 
-    /// A Node object was heard of: the DaemonSets that miss a pod there.
+    /// Handles an observed Node change by queuing every DaemonSet that should have a pod on the node but does not.
     pub(super) fn node_changed(&mut self, node: NodeId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if self.apps.is_empty() || desk.node(node, ctx).is_none() {
             return;
@@ -109,7 +111,7 @@ impl DaemonSets {
         }
     }
 
-    /// One sync of a DaemonSet.
+    /// Runs one sync of a DaemonSet: creates missing pods, deletes surplus ones, then continues any rolling update.
     pub(super) fn reconcile(
         &mut self,
         app: AppId,
@@ -143,7 +145,7 @@ impl DaemonSets {
         }
     }
 
-    /// All writes of a sync are answered, and some failed: what they were to do is found anew.
+    /// Drops the DaemonSet's expectations after a sync with failed writes, so that the next sync recomputes the work.
     pub(super) fn failed(&mut self, app: AppId) {
         if let Some(daemon) = self.daemon(app) {
             daemon.deleted.clear();
@@ -154,7 +156,7 @@ impl DaemonSets {
 }
 
 impl Daemon {
-    /// Creates what is missing on the nodes that were heard of; the pods there that are too many.
+    /// Creates missing pods on the nodes that changed, and returns the surplus pods to delete from them.
     fn manage(
         &mut self,
         app: AppId,
@@ -171,7 +173,7 @@ impl Daemon {
                 continue;
             }
             let count = *self.count(node);
-            // Without a surge the old object must be gone first.
+            // Without `maxSurge`, the old Pod object must be removed before its replacement is created.
             let missing = if surge { count.active == 0 } else { count.exist == 0 };
             if missing && left == 0 {
                 self.dirty.insert(node);
@@ -202,7 +204,7 @@ impl Daemon {
     }
 }
 
-/// An app's pods for a node that are not being deleted, oldest first.
+/// Returns the DaemonSet's pods for a node that are not being deleted, oldest first.
 fn active_on<'a>(app: AppId, node: NodeId, desk: &Desk<'a>, ctx: &Ctx<'a>) -> impl Iterator<Item = PodId> + use<'a> {
     let (store, cursor) = (ctx.store, desk.cursor);
     let here = move |pod: &PodId| {
@@ -211,7 +213,7 @@ fn active_on<'a>(app: AppId, node: NodeId, desk: &Desk<'a>, ctx: &Ctx<'a>) -> im
     store.pods_of(app).iter().copied().filter(here)
 }
 
-/// `maxSurge` of the nodes that want a pod.
+/// Resolves `maxSurge` for a single node. The result is only meaningful as zero (no surge) or non-zero.
 fn surge(app: AppId, ctx: &Ctx<'_>) -> u32 {
     ctx.spec.apps[app].rollout.max_surge.of_rounding_up(1)
 }
@@ -220,14 +222,14 @@ fn is_rolling(heard: &DeploymentObject, newest: SetId, cache: &Cache) -> bool {
     heard.sets.iter().any(|set| *set != newest && cache.set(*set).active > 0)
 }
 
-/// A node's pods that are not being deleted.
+/// A node's old and new DaemonSet pods, excluding terminating ones. The flag says whether the pod is available.
 #[derive(Clone, Copy, Debug, Default)]
 struct Pair {
     old: Option<(PodId, bool)>,
     new: Option<(PodId, bool)>,
 }
 
-/// All nodes that want a pod, as a rolling update sees them; the flag says whether a pod is available.
+/// Snapshot for one step of a DaemonSet rolling update: each eligible node with its old and new pods.
 struct Round {
     nodes: Vec<(NodeId, Pair)>,
 }
@@ -264,7 +266,8 @@ impl Round {
         bound.of_rounding_up(self.nodes.len() as u32) as usize
     }
 
-    /// Without a surge: unavailable old pods go at once, available ones while not too many nodes are without.
+    /// Rolling update without `maxSurge`: returns all unavailable old pods for deletion, plus as many available ones as
+    /// `maxUnavailable` allows.
     fn deletes(&self, app: AppId, ctx: &Ctx<'_>) -> Vec<PodId> {
         let rollout = &ctx.spec.apps[app].rollout;
         if rollout.kind == RolloutKind::OnDelete {
@@ -288,7 +291,8 @@ impl Round {
         broken
     }
 
-    /// With one: a new pod beside the old, which goes once the new one is available.
+    /// Rolling update with `maxSurge`: creates new pods next to the old ones, and returns the old pods whose
+    /// replacement is available for deletion.
     fn surges(
         &self,
         app: AppId,

@@ -1,4 +1,4 @@
-//! Deployment controller: a ReplicaSet for each template, and rolling updates between them.
+//! Deployment controller: creates a ReplicaSet for each pod template and performs rollouts between them.
 //!
 //! Source: `pkg/controller/deployment/deployment_controller.go`, `sync.go`, `rolling.go`, `recreate.go`.
 
@@ -14,14 +14,14 @@ use crate::world::messages::event::Event;
 use crate::world::spec::{AppSpec, Keeper, RolloutKind, RolloutSpec};
 use crate::world::store::Change;
 
-/// The controller.
+/// The state of the Deployment controller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Deployments {
-    /// By app: the replica count that its sets were last scaled for (annotation `desired-replicas`).
+    /// For each workload, the replica count that its ReplicaSets were last scaled for (annotation `desired-replicas`).
     scaled_for: Vec<Option<u32>>,
 }
 
-/// An app's sets as heard: each with its template and `spec.replicas`, oldest first.
+/// A Deployment's observed spec and its ReplicaSets, oldest first, each as (id, template, `spec.replicas`).
 struct Sets {
     replicas: u32,
     template: u32,
@@ -40,12 +40,14 @@ impl Sets {
     }
 }
 
-/// Whether there is a Deployment: a delivery tool, a Job, or nobody may stand in its place.
+/// Whether the Deployment controller manages this workload. False for Jobs, bare pods and workloads managed by a
+/// progressive delivery tool.
 fn rolls_out(app: &AppSpec) -> bool {
     !app.delivered && app.keeper == Keeper::Controller
 }
 
-/// Whether the Deployment is not where it should be: a pod's change matters to it only then.
+/// Whether the Deployment's ReplicaSets are not yet at their final sizes. Pod changes matter to the controller only
+/// then.
 pub(super) fn is_rolling(app: AppId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> bool {
     if !rolls_out(&ctx.spec.apps[app]) {
         return false;
@@ -67,7 +69,7 @@ pub(super) fn is_rolling(app: AppId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> bool {
 }
 
 impl Deployments {
-    /// One sync of a Deployment.
+    /// Runs one sync of a Deployment: creates the new ReplicaSet, or takes the next scaling or rollout step.
     pub(super) fn reconcile(
         &mut self,
         app: AppId,
@@ -117,7 +119,8 @@ impl Deployments {
         }
     }
 
-    /// After a change of `spec.replicas`: what each set is scaled to, in proportion if several are active.
+    /// Returns the proportionally scaled size of each ReplicaSet if `spec.replicas` changed while several are active,
+    /// and `None` otherwise.
     fn rescaled(&mut self, app: AppId, heard: &Sets, rollout: &RolloutSpec) -> Option<Vec<u32>> {
         if self.scaled_for.len() <= app.index() {
             self.scaled_for.resize(app.index() + 1, None);
@@ -128,12 +131,13 @@ impl Deployments {
         if was == heard.replicas || active < 2 {
             return None;
         }
-        // Each total with the surge of its own, as the annotation `max-replicas` keeps it.
+        // The old and new totals each include their own `maxSurge`, as recorded in the `max-replicas` annotation.
         let most = |replicas| replicas + rolling::fenceposts(rollout, replicas).0;
         Some(rolling::proportional(&specs, most(was), most(heard.replicas)))
     }
 
-    /// Pods of the set that are Ready for at least `minReadySeconds`. A sync follows when the next one becomes so.
+    /// Returns the number of the ReplicaSet's pods that have been Ready for at least `minReadySeconds`, and schedules a
+    /// recheck for when the next pod qualifies.
     fn available(&self, app: AppId, set: SetId, cache: &Cache, desk: &Desk<'_>, ctx: &mut Ctx<'_>) -> u32 {
         let wait = ctx.spec.apps[app].rollout.min_ready;
         if wait.is_zero() {
@@ -160,8 +164,8 @@ impl Deployments {
     }
 }
 
-/// Recreate: old sets go to 0, and while one of their pods is left, terminating ones too, nothing else is done; whether
-/// that is so. Source: `recreate.go` `rolloutRecreate`, `oldPodsRunning`.
+/// First phase of the Recreate strategy: scales old ReplicaSets to 0. Returns true while the rollout must wait for old
+/// pods, including terminating ones. Source: `recreate.go` `rolloutRecreate`, `oldPodsRunning`.
 fn recreates(app: AppId, heard: &Sets, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) -> bool {
     let old: Vec<_> = heard.sets.iter().filter(|(_, template, _)| *template != heard.template).copied().collect();
     if old.iter().any(|(_, _, replicas)| *replicas > 0) {

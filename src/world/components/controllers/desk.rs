@@ -1,4 +1,4 @@
-//! Where a controller stands while it works: whose process it is, how far it has heard, and how it writes.
+//! Reconcile context: the controller manager process, its last observed revision and its API client.
 
 use crate::base::{Id, IdVec, Name, Version};
 use crate::world::behaviour::Behaviour;
@@ -9,79 +9,80 @@ use crate::world::store::{Change, NodeObject, PodObject, Revision};
 
 use super::Key;
 
-/// What the controllers know of a machine beside its Node object.
+/// What the controllers know about a machine in addition to its Node object.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Machine {
-    /// Its lineage.
+    /// Stable identity of the machine, which keys its random samples.
     pub(super) name: Name,
-    /// Its group; `None` for a master.
+    /// The machine's node pool, or `None` for a control-plane node.
     pub(super) pool: Option<PoolId>,
-    /// Its failure domain.
+    /// The machine's failure domain.
     pub(super) zone: ZoneId,
-    /// Whether the cloud has removed it.
+    /// Whether the cloud provider has removed the instance.
     pub(super) gone: bool,
-    /// Whether the cloud's detaching of its volumes hangs.
+    /// Whether the cloud provider's volume detach operations hang for this machine.
     pub(super) holds_volumes: bool,
 }
 
-/// A write that belongs to no queued object.
+/// A kind of controller write that does not go through a work queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Errand {
-    /// A node's Ready condition becomes Unknown.
+    /// Sets a node's Ready condition to Unknown.
     NodeUnknown,
-    /// A pod of a lost node is marked not Ready.
+    /// Marks a pod on an unreachable node as not Ready.
     PodUnready,
-    /// A pod is deleted from a tainted node.
+    /// Deletes a pod from a node with a NoExecute taint.
     TaintEviction,
-    /// An orphan is removed.
+    /// Removes an orphaned pod (pod garbage collection).
     Orphan,
-    /// A Node object without a machine is deleted.
+    /// Deletes a Node object whose instance no longer exists.
     NodeDeletion,
-    /// A pod is deleted from a lost node without a taint.
+    /// Deletes a pod from a node that is not Ready, when taint-based eviction is not in use.
     PodEviction,
-    /// A volume is attached or detached; its number stands for the node's.
+    /// Attaches or detaches a volume. The accompanying `NodeId` holds the volume's index.
     Volume,
 }
 
-/// A decoded token.
+/// A decoded request token, which identifies the write that an API response belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asked {
-    /// On behalf of a queued object.
+    /// A write made while reconciling this work queue key.
     Of(Key),
-    /// For a node.
+    /// A write outside the work queues, concerning this node.
     For(Errand, NodeId),
 }
 
-/// Whose process works, and what it knows.
+/// Context passed to controllers: the controller manager process, its API client and its view of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Desk<'a> {
     pub(super) master: MasterId,
     pub(super) client: ClientId,
     pub(super) incarnation: u32,
     pub(super) version: Version,
-    /// It has heard everything up to here.
+    /// The last revision that the process has observed through its watch.
     pub(super) cursor: Revision,
     pub(super) machines: &'a IdVec<NodeId, Machine>,
 }
 
 impl Desk<'_> {
-    /// The pod as the process knows it.
+    /// Returns the pod as seen in the controller manager's cache, if it exists there.
     pub(super) fn pod(&self, pod: PodId, ctx: &Ctx<'_>) -> Option<PodObject> {
         ctx.store.pods().at(pod, self.cursor).filter(|object| !object.gone)
     }
-    /// The Node object as the process knows it, if it exists.
+    /// Returns the Node as seen in the controller manager's cache, if it exists there.
     pub(super) fn node<'s>(&self, node: NodeId, ctx: &'s Ctx<'_>) -> Option<&'s NodeObject> {
         ctx.store.nodes().at(node, self.cursor).filter(|object| object.exists)
     }
-    /// Whether a node's machine is said to be off for good, where this version believes that.
+    /// Whether the node has the `out-of-service` taint and this controller manager version honors it.
     pub(super) fn is_out_of_service(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         Behaviour::of(self.version).out_of_service && self.node(node, ctx).is_some_and(|node| node.out_of_service)
     }
-    /// Whether a node is there, and in service.
+    /// Whether the Node object exists and is not out of service.
     pub(super) fn is_home(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         self.node(node, ctx).is_some() && !self.is_out_of_service(node, ctx)
     }
-    /// A write whose answer comes back as [`Asked::Of`]; count it with `Workqueue::sent`.
+    /// Sends a write for work queue key `key`. The response is decoded as [`Asked::Of`]. The caller must also record
+    /// the write with `Workqueue::sent`.
     pub(super) fn write(&self, key: Key, change: Change, ctx: &mut Ctx<'_>) {
         let (kind, index) = match key {
             Key::Deployment(app) => (1, app.index()),
@@ -93,7 +94,7 @@ impl Desk<'_> {
         let token = pack(kind, self.incarnation, index);
         ctx.write(self.client, change, Reply::Always(ReplyTo::Controllers { master: self.master, token }));
     }
-    /// A write whose failure comes back as [`Asked::For`].
+    /// Sends a write outside the work queues. Only a failure produces a response, which is decoded as [`Asked::For`].
     pub(super) fn run(&self, errand: Errand, node: NodeId, change: Change, ctx: &mut Ctx<'_>) {
         let kind = match errand {
             Errand::NodeUnknown => 6,
@@ -109,7 +110,7 @@ impl Desk<'_> {
     }
 }
 
-/// What a token of [`Desk::write`] or [`Desk::run`] stands for.
+/// Decodes the kind and index of a request token created by [`Desk::write`] or [`Desk::run`].
 pub(super) fn asked(kind: u32, index: usize) -> Option<Asked> {
     let node = NodeId::from_index(index);
     Some(match kind {

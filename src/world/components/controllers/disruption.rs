@@ -1,4 +1,4 @@
-//! Disruption controller: keeps each PodDisruptionBudget's status.
+//! Disruption controller: maintains the status of each PodDisruptionBudget (PDB).
 //!
 //! Source: `pkg/controller/disruption/disruption.go` `trySync`, `getExpectedPodCount`, `buildDisruptedPodMap`,
 //! `countHealthyPods`, `updatePdbStatus`.
@@ -15,22 +15,22 @@ use crate::world::messages::event::Event;
 use crate::world::spec::{BudgetRule, BudgetSpec, Keeper};
 use crate::world::store::{BudgetObject, Change, Disrupted};
 
-/// A pod whose eviction was granted and that is not being deleted after this long counts as healthy again.
+/// If a pod's eviction was granted but its deletion has not begun after this long, it counts as healthy again.
 /// Source: `disruption.go` `DeletionTimeout`.
 const DELETION_TIMEOUT: Span = Span::secs(120);
 
-/// What a budget's pods and their controllers add up to.
+/// The pod and replica counts from which a PodDisruptionBudget's status is computed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Census {
-    /// Pods that match, terminating ones included.
+    /// Number of pods that the PDB selects, including terminating ones.
     pub(super) pods: u32,
-    /// Sum of `spec.replicas` of the Deployments that have a matching pod.
+    /// Sum of `spec.replicas` of the workloads that have a pod selected by the PDB.
     pub(super) scale: u32,
-    /// Ready, not terminating, not about to be deleted.
+    /// Number of selected pods that are Ready, not terminating and not granted an eviction.
     pub(super) healthy: u32,
 }
 
-/// The status that a rule and a census give: expected, desired, allowed.
+/// Computes a PDB's status as (`expectedPods`, `desiredHealthy`, `disruptionsAllowed`).
 pub(super) fn arithmetic(rule: BudgetRule, census: Census) -> (u32, u32, u32) {
     let (expected, desired) = match rule {
         BudgetRule::MaxUnavailable(most) => {
@@ -45,7 +45,7 @@ pub(super) fn arithmetic(rule: BudgetRule, census: Census) -> (u32, u32, u32) {
     (expected, desired, allowed)
 }
 
-/// A budget's status as this process would write it, and when to look again at its disrupted pods.
+/// Returns the PDB's status as computed from the cache, and when its earliest `disruptedPods` entry expires.
 pub(super) fn wanted(
     budget: BudgetId,
     cache: &Cache,
@@ -71,7 +71,8 @@ pub(super) fn wanted(
     Some((BudgetObject { allowed, healthy: census.healthy, desired, expected, disrupted }, recheck))
 }
 
-/// A DaemonSet or a Job has no scale, so that a rule by it fails (`getExpectedScale`), and allows nothing (`failSafe`).
+/// Whether the PDB's rule needs a replica count but it selects a DaemonSet or Job, which has no scale subresource. The
+/// sync then fails (`getExpectedScale`) and no disruptions are allowed (`failSafe`).
 fn lacks_scale(asked: &BudgetSpec, ctx: &Ctx<'_>) -> bool {
     let by_scale = !matches!(asked.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)));
     by_scale
@@ -87,7 +88,7 @@ fn census(asked: &BudgetSpec, cache: &Cache, desk: &Desk<'_>, ctx: &Ctx<'_>) -> 
         let count = cache.app(*app);
         census.pods += count.total;
         census.healthy += count.healthy;
-        // Pods without a controller add nothing to it (`getExpectedScale`, unmanagedPods).
+        // Pods without a controller do not add to the expected scale (`getExpectedScale`, unmanagedPods).
         if count.total > 0 && ctx.spec.apps[*app].keeper != Keeper::Nobody {
             census.scale += ctx.store.deployments().at(*app, desk.cursor).map_or(0, |deployment| deployment.replicas);
         }
@@ -95,7 +96,7 @@ fn census(asked: &BudgetSpec, cache: &Cache, desk: &Desk<'_>, ctx: &Ctx<'_>) -> 
     census
 }
 
-/// Queues the budget if its status is not what it should be.
+/// Queues the PodDisruptionBudget if its status is out of date.
 pub(super) fn check(budget: BudgetId, cache: &Cache, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
     if queue.has(Key::Budget(budget)) {
         return;
@@ -106,7 +107,7 @@ pub(super) fn check(budget: BudgetId, cache: &Cache, queue: &mut Workqueue, desk
     }
 }
 
-/// One sync of a budget.
+/// Runs one sync of a PodDisruptionBudget, and writes its status if it has changed.
 pub(super) fn reconcile(budget: BudgetId, cache: &Cache, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
     let Some((status, recheck)) = wanted(budget, cache, desk, ctx) else { return };
     if let Some(at) = recheck {
@@ -117,7 +118,7 @@ pub(super) fn reconcile(budget: BudgetId, cache: &Cache, queue: &mut Workqueue, 
         return;
     }
     let since = ctx.store.budgets().since(budget);
-    // A newer version than the one it read makes the write a conflict.
+    // The write fails with a conflict if the PDB has changed since the revision that the controller read.
     let known = if since <= desk.cursor { since } else { desk.cursor };
     let BudgetObject { allowed, healthy, desired, expected, disrupted } = status;
     let change = Change::BudgetStatus { budget, allowed, healthy, desired, expected, disrupted, known };
@@ -129,7 +130,7 @@ pub(super) fn reconcile(budget: BudgetId, cache: &Cache, queue: &mut Workqueue, 
 mod tests {
     use super::*;
 
-    /// A second version after the documentation of PodDisruptionBudget, in tenths of a pod.
+    /// Reference implementation of `arithmetic`, written from the PodDisruptionBudget documentation.
     fn naive(rule: BudgetRule, pods: u32, scale: u32, healthy: u32) -> (u32, u32, u32) {
         let up = |percent: u32| (1..=scale.max(1) * 3).find(|n| n * 100 >= scale * percent).unwrap_or(0);
         let share = |percent: u32| if scale * percent == 0 { 0 } else { up(percent) };
@@ -173,8 +174,8 @@ mod tests {
 
     #[test]
     fn the_documented_examples_of_budgets_come_out() {
-        // kubernetes.io, "Specifying a Disruption Budget": 7 pods and minAvailable 50 % keep 4; maxUnavailable 30 % of
-        // 7 allows 3.
+        // Examples from kubernetes.io, "Specifying a Disruption Budget": with 7 pods, `minAvailable` 50% keeps 4, and
+        // `maxUnavailable` 30% allows 3 disruptions.
         let census = |healthy| Census { pods: 7, scale: 7, healthy };
         assert_eq!(arithmetic(BudgetRule::MinAvailable(IntOrPercent::Percent(50)), census(7)), (7, 4, 3));
         assert_eq!(arithmetic(BudgetRule::MaxUnavailable(IntOrPercent::Percent(30)), census(7)), (7, 4, 3));

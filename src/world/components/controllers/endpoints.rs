@@ -1,7 +1,7 @@
-//! EndpointSlice controller: tells the slices what has changed of an app's pods, in one write.
+//! EndpointSlice controller: applies the changes to a workload's pods to its EndpointSlices in a single write.
 //!
-//! Source: `pkg/controller/endpointslice/endpointslice_controller.go`, `reconciler.go`. One worker holds a Service
-//! until its write is answered; what is heard meanwhile goes into the next.
+//! Source: `pkg/controller/endpointslice/endpointslice_controller.go`, `reconciler.go`. A worker holds a Service until
+//! its write is answered. Changes observed in the meantime go into the next write.
 
 use super::Key;
 use super::cache;
@@ -13,41 +13,41 @@ use crate::world::ids::{AppId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::store::{Change, Endpoint, PodObject};
 
-/// One Service.
+/// The pending EndpointSlice changes of one Service.
 #[derive(Clone, Debug, Default)]
 struct Slices {
-    /// Pods whose endpoint may have to change.
+    /// Pods whose endpoint may need to be updated in the next sync.
     changed: Vec<PodId>,
-    /// Pods of the write that is under way.
+    /// Pods included in the EndpointSlice write that is in flight.
     under_way: Vec<PodId>,
 }
 
-/// What a pod's endpoint should be: nothing unless the Service selects it.
+/// Returns the state that the pod should have in the EndpointSlice, which is absent if the Service does not select it.
 fn wanted_endpoint(pod: &PodObject, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Endpoint {
     let selected = ctx.store.routes().at(pod.app, desk.cursor).and_then(|route| route.selected);
     if selected.is_some_and(|set| set != pod.set) { Endpoint::Absent } else { cache::wanted_endpoint(pod) }
 }
 
-/// The controller.
+/// The state of the EndpointSlice controller.
 #[derive(Clone, Debug)]
 pub(super) struct Endpoints {
     apps: IdVec<AppId, Slices>,
-    /// What was last written of each pod.
+    /// The endpoint state last written for each pod.
     written: IdVec<PodId, Endpoint>,
 }
 
 impl Endpoints {
-    /// Nothing written yet.
+    /// Creates a controller for `apps` workloads that has written no endpoints yet.
     pub(super) fn new(apps: usize) -> Endpoints {
         Endpoints { apps: (0..apps).map(|_| Slices::default()).collect(), written: IdVec::new() }
     }
 
-    /// What the slices say already, as a new leader lists them.
+    /// Records a pod's existing endpoint state, as found in a new leader's initial list.
     pub(super) fn listed(&mut self, pod: PodId, endpoint: Endpoint) {
         *self.written(pod) = endpoint;
     }
 
-    /// A Service's selector may have changed: all its pods are looked at.
+    /// Rechecks all of the workload's pods, because a delivery tool may have changed its Service's selector.
     pub(super) fn service_changed(&mut self, app: AppId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if ctx.spec.apps[app].delivered {
             for pod in ctx.store.pods_of(app).to_vec() {
@@ -56,14 +56,15 @@ impl Endpoints {
         }
     }
 
-    /// A pod's endpoint may have to change.
+    /// Queues the pod's Service if the pod's endpoint may need to be updated.
     pub(super) fn pod_changed(&mut self, pod: PodId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let Some(object) = ctx.store.pods().at(pod, desk.cursor) else { return };
         let (app, endpoint) = (object.app, wanted_endpoint(&object, desk, ctx));
         self.wanted(app, pod, endpoint, queue, desk, ctx);
     }
 
-    /// A pod's endpoint should be this.
+    /// Queues the Service if `endpoint` differs from the state last written for the pod, or a write for the pod is in
+    /// flight.
     fn wanted(
         &mut self,
         app: AppId,
@@ -81,7 +82,7 @@ impl Endpoints {
         }
     }
 
-    /// One sync of a Service.
+    /// Runs one sync of a Service, sending all changed endpoints in a single write.
     pub(super) fn reconcile(&mut self, app: AppId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let mut changed = std::mem::take(&mut self.apps[app].changed);
         changed.sort_unstable();
@@ -106,9 +107,11 @@ impl Endpoints {
         desk.write(Key::Endpoints(app), Change::Endpoints { app, pods }, ctx);
     }
 
-    /// The write was answered. After a failure nobody knows what the slices say: all its pods are compared with the
-    /// slices as heard, and written again. What has come up meanwhile follows at once, which is before the watch has
-    /// brought the write back as a rule: from 1.19 on that is a failure, too.
+    /// Handles the response to an EndpointSlice write. After a failure, the write's pods are compared with the observed
+    /// slices and written again.
+    ///
+    /// After a success, changes that arrived in the meantime are synced immediately. That usually happens before the
+    /// watch has confirmed the write, which from 1.19 also counts as a failed sync and causes a backoff.
     pub(super) fn settled(&mut self, app: AppId, settled: &mut Settled, desk: &Desk<'_>, ctx: &Ctx<'_>) {
         let mut under_way = std::mem::take(&mut self.apps[app].under_way);
         let heard = |pod: PodId| ctx.store.pods().endpoint_at(pod, desk.cursor);

@@ -1,4 +1,4 @@
-//! The controllers of one leading process, and what each hears of.
+//! The leading controller manager, which dispatches watch events, timers and API responses to its controllers.
 
 use super::autoscaling::Autoscaling;
 use super::cache::Cache;
@@ -26,10 +26,10 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
 use crate::world::store::{ApiError, BudgetObject, Change, Revision, Touched};
 
-/// The longest period of the controllers' clocks; phases are drawn within it.
+/// The longest period of the controllers' timers. Their phase offset is sampled within this period.
 const LONGEST_PERIOD: Span = Span::secs(20);
 
-/// A leading process.
+/// The state of a controller manager process while it is the leader.
 #[derive(Clone, Debug)]
 pub(super) struct ControllerManager {
     master: MasterId,
@@ -37,12 +37,12 @@ pub(super) struct ControllerManager {
     incarnation: u32,
     version: Version,
     cursor: Revision,
-    /// Its caches are filled: it acts.
+    /// Whether the informer caches are synced, so that the controllers are running.
     filled: bool,
-    /// The time that filling takes has passed.
+    /// Whether the sampled cache sync time has passed. The caches also need a connected watch to become `filled`.
     synced: bool,
     cache: Cache,
-    /// Nodes that were last heard of as there, and in service: their pods are no orphans.
+    /// Nodes last observed to exist and be in service. Their pods are skipped by the check for orphaned pods.
     homes: IdSet<NodeId>,
     queue: Workqueue,
     deployments: Deployments,
@@ -58,7 +58,8 @@ pub(super) struct ControllerManager {
     autoscaling: Autoscaling,
 }
 
-/// A desk borrows the machines and copies the rest, so that controllers stay free to change.
+/// Builds a `Desk` that borrows only `machines` and copies the other fields, so the manager can still be borrowed
+/// mutably.
 macro_rules! desk {
     ($manager:expr, $machines:expr) => {
         Desk {
@@ -73,7 +74,7 @@ macro_rules! desk {
 }
 
 impl ControllerManager {
-    /// A process that has just begun to lead; its clocks' phases are drawn.
+    /// Creates the state of a process that has just become leader, and samples the phase of its timers.
     pub(super) fn new(master: MasterId, client: ClientId, election: &Election, ctx: &Ctx<'_>) -> ControllerManager {
         let version = election.version(master);
         let apps = ctx.spec.apps.len();
@@ -105,15 +106,15 @@ impl ControllerManager {
         }
     }
 
-    /// The start of a run: caches filled, nothing to do.
+    /// Sets up the leader at the start of a run, with synced caches and empty work queues.
     pub(super) fn open(&mut self, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         self.cursor = ctx.store.revision();
         (self.synced, self.filled) = (true, true);
         self.list(Time::ZERO, machines, ctx);
     }
 
-    /// A new leader's caches are filled once the time has passed and its watch stands: it probes all nodes now, and
-    /// looks at everything once.
+    /// Starts a new leader's controllers once the cache sync time has passed and its watch is connected. The leader
+    /// resets the grace period of all nodes and checks every object once.
     pub(super) fn try_fill(&mut self, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         if self.filled || !self.synced || !ctx.watches.is_connected(self.client) {
             return;
@@ -145,7 +146,8 @@ impl ControllerManager {
         }
         self.autoscaling.begin(&desk, ctx);
         if ctx.spec.asks_about_leases() {
-            // Renewals that are writes may stop without a word.
+            // When Lease renewals are individual writes, a webhook can block them without any notice, so start
+            // monitoring.
             self.nodes.wake(ctx.now, &desk, ctx);
         }
     }
@@ -173,7 +175,7 @@ impl ControllerManager {
         self.nodes.wake(ctx.now, &desk!(self, machines), ctx);
     }
 
-    /// Its watch has moved.
+    /// Processes the watch events between revisions `from` and `to`, or relists if they are no longer available.
     pub(super) fn heard(&mut self, from: Revision, to: Revision, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         if !self.filled {
             return self.try_fill(machines, ctx);
@@ -186,7 +188,7 @@ impl ControllerManager {
         }
     }
 
-    /// Everything is listed anew: whatever differs from what was known is heard of now.
+    /// Relists all objects at revision `at` and processes every difference from the cache.
     pub(super) fn listed(&mut self, at: Revision, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         if !self.filled {
             return self.try_fill(machines, ctx);
@@ -288,31 +290,31 @@ impl ControllerManager {
         self.cloud.check(node, ctx.now, &desk, ctx);
     }
 
-    /// A node's renewals have stopped.
+    /// Tells the node lifecycle controller that a node has stopped renewing its Lease.
     pub(super) fn pulse_stopped(&mut self, node: NodeId, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         if self.filled {
             self.nodes.pulse_stopped(node, &desk!(self, machines), ctx);
         }
     }
-    /// The cloud has removed a machine.
+    /// Tells the cloud node lifecycle controller that a node's instance was removed.
     pub(super) fn machine_gone(&mut self, node: NodeId, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         if self.filled {
             self.cloud.check(node, ctx.now, &desk!(self, machines), ctx);
         }
     }
 
-    /// The cloud detaches a machine's volumes again.
+    /// Resumes the volume detach operations that were hanging on this node.
     pub(super) fn volumes_let_go(&mut self, node: NodeId, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         self.volumes.let_go(node, &desk!(self, machines), ctx);
     }
 
-    /// For tests: the monitor's ticks begin to be events.
+    /// Schedules the node lifecycle controller's next health check. For tests.
     #[cfg(test)]
     pub(super) fn wake_monitor(&mut self, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         self.nodes.wake(ctx.now, &desk!(self, machines), ctx);
     }
 
-    /// One of its events.
+    /// Dispatches a scheduled event to the controller that it belongs to.
     pub(super) fn step(&mut self, event: ControllersEvent, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         if let ControllersEvent::CachesFilled { incarnation, .. } = event
             && incarnation == self.incarnation
@@ -352,7 +354,7 @@ impl ControllerManager {
         }
     }
 
-    /// A worker that is done with its object takes up those that wait, until one of them needs a write.
+    /// Lets the worker that finished `done` reconcile waiting objects until one of them needs a write.
     fn work_on(&mut self, mut done: Key, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         while let Some(key) = self.queue.next(done) {
             self.reconcile(key, desk, ctx);
@@ -380,7 +382,7 @@ impl ControllerManager {
         }
     }
 
-    /// The API's answer to one of its writes.
+    /// Handles the API server's response to a controller's write. `kind` and `index` come from the request token.
     pub(super) fn answer(
         &mut self,
         kind: u32,
@@ -392,7 +394,7 @@ impl ControllerManager {
         let desk = desk!(self, machines);
         match asked(kind, index) {
             Some(Asked::Of(key)) => self.written(key, result, &desk, ctx),
-            // What is gone needs nothing any more.
+            // No retry is needed if the write succeeded or the object no longer exists.
             Some(Asked::For(..)) if result.is_ok() || result == Err(ApiError::NotFound) => {}
             Some(Asked::For(errand, node)) => match errand {
                 Errand::NodeUnknown => self.nodes.failed(node, false, &desk, ctx),
@@ -410,7 +412,7 @@ impl ControllerManager {
     fn written(&mut self, key: Key, result: Outcome, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let done = match result {
             Ok(()) => true,
-            // A pod to be deleted or a node to be tainted that is gone already is no failure.
+            // NotFound is not a failure when deleting a pod or tainting a node that is already gone.
             Err(ApiError::NotFound) => match key {
                 Key::Taints(_) | Key::Set(_) | Key::Deployment(_) => true,
                 Key::Endpoints(_) | Key::Budget(_) => false,
@@ -436,7 +438,7 @@ impl ControllerManager {
     }
 }
 
-/// Each budget's status as the store's pods and Deployments give it.
+/// Returns the writes that set each PodDisruptionBudget's status from the pods and Deployments in the store.
 pub(super) fn first_budgets(ctx: &Ctx<'_>) -> Vec<Change> {
     let mut cache = Cache::new(ctx.spec.apps.len());
     let machines = IdVec::new();

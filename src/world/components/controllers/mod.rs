@@ -1,7 +1,7 @@
-//! Controller managers: one on each master, one of them leading.
+//! Simulated kube-controller-managers: one per control-plane node, with one elected leader.
 //!
-//! The leader's controllers hear of changes through its watch, queue the objects concerned, and write what is wanted
-//! back through the API. A process that does not lead holds nothing; a new leader fills its caches first.
+//! The leader's controllers observe changes through a watch, queue the affected objects and reconcile them by writing
+//! to the API server. A standby process holds no controller state, and a new leader syncs its caches before it acts.
 
 mod autoscaling;
 mod cache;
@@ -38,127 +38,127 @@ use crate::world::store::{Change, Component, Revision};
 use desk::Machine;
 use manager::ControllerManager;
 
-/// An object in a controller's queue.
+/// A work queue key: identifies the object to reconcile and the controller responsible for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Key {
-    /// Deployment, StatefulSet or DaemonSet controller, as the app is one.
+    /// A workload, reconciled by the Deployment, StatefulSet or DaemonSet controller according to its kind.
     Deployment(AppId),
-    /// EndpointSlice controller: an app's Service.
+    /// A workload's Service, reconciled by the EndpointSlice controller.
     Endpoints(AppId),
-    /// ReplicaSet controller.
+    /// A ReplicaSet (or a Job), reconciled by its controller.
     Set(SetId),
-    /// Disruption controller.
+    /// A PodDisruptionBudget, reconciled by the disruption controller.
     Budget(BudgetId),
-    /// Node lifecycle controller: a node's taints.
+    /// A node whose taints the node lifecycle controller reconciles.
     Taints(NodeId),
 }
 
-/// Inside a controller manager.
+/// A scheduled event that a controller manager handles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ControllersEvent {
-    /// The API's answer to a request.
+    /// The API server's response to a request from a controller manager.
     Answer {
-        /// The master.
+        /// The control-plane node whose controller manager sent the request.
         master: MasterId,
-        /// The token it gave.
+        /// Identifies the request: encodes its kind, the sending process and the object.
         token: u32,
-        /// How it went.
+        /// Success, or the API error.
         result: Outcome,
     },
-    /// Leader election.
+    /// A leader election event.
     Lease(LeaseEvent),
-    /// A new leader's caches are filled.
+    /// A new leader's informer caches have had time to sync.
     CachesFilled {
-        /// Its master.
+        /// The control-plane node of the new leader.
         master: MasterId,
-        /// Its process.
+        /// Identifies the controller manager process. The event is ignored if that process has since ended.
         incarnation: u32,
     },
-    /// A queued object's turn has come, its processing time passed.
+    /// A queued object is due to be reconciled, because its processing delay or retry backoff has passed.
     Reconcile {
-        /// Whose queue.
+        /// The control-plane node of the controller manager that queued the object.
         master: MasterId,
-        /// Which object.
+        /// The object to reconcile.
         key: Key,
     },
-    /// A rollout that made no progress since has none for its `progressDeadlineSeconds`.
+    /// A Deployment's `progressDeadlineSeconds` expires, unless the rollout has made progress since this was scheduled.
     ProgressDeadline {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// The app.
+        /// The workload being rolled out.
         app: AppId,
     },
-    /// The next pod of a rollout has been Ready for `minReadySeconds`.
+    /// A pod has now been Ready for `minReadySeconds`, so its workload's rollout is checked again.
     RolloutRecheck {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// The app.
+        /// The workload being rolled out.
         app: AppId,
     },
-    /// A Job's pause after the loss of a pod is over.
+    /// A Job's backoff after a pod failure ends, so it can create a replacement pod.
     JobGoesOn {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// Its pods.
+        /// The set that holds the Job's pods.
         set: SetId,
     },
-    /// The disruption controller looks again at pods whose eviction was granted and that still live.
+    /// The disruption controller rechecks pods whose eviction was granted but that have not been deleted.
     BudgetRecheck {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// The budget.
+        /// The PodDisruptionBudget to recheck.
         budget: BudgetId,
     },
-    /// A tick of the node monitor that may find something.
+    /// A periodic node health check by the node lifecycle controller. Scheduled only when it could detect a change.
     MonitorTick {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
     },
-    /// The NoExecute queue of a zone may let a node pass.
+    /// A zone's rate-limited eviction queue is processed, which may add a NoExecute taint to a node.
     ZonePass {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// The zone.
+        /// The zone whose eviction queue is processed.
         zone: ZoneId,
     },
-    /// Pods' toleration of a node's taint has run out.
+    /// The `tolerationSeconds` of the pods on a node with a NoExecute taint expire, so the pods are deleted.
     EvictFrom {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// The node.
+        /// The tainted node.
         node: NodeId,
     },
-    /// Pod garbage collection finds orphans of a deleted node.
+    /// Pod garbage collection removes the pods of a deleted or out-of-service node.
     Orphans {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// The node.
+        /// The deleted or out-of-service node.
         node: NodeId,
     },
-    /// A volume's attachment or detachment is over, or the wait for a node that cannot be heard.
+    /// A volume attach or detach operation completes, or the wait for a node to unmount the volume times out.
     Volume {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// The volume.
+        /// The volume being attached or detached.
         volume: VolumeId,
     },
-    /// A sync of an app's autoscaler that may find something new.
+    /// A periodic HorizontalPodAutoscaler sync. Scheduled only when its result could have changed.
     Autoscale {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// The app.
+        /// The autoscaled workload.
         app: AppId,
     },
-    /// The cloud controller asks for the machine of a node that is not Ready.
+    /// The cloud node lifecycle controller checks whether the instance of a node that is not Ready still exists.
     InstanceCheck {
-        /// The leader.
+        /// The control-plane node of the leading controller manager.
         master: MasterId,
-        /// The node.
+        /// The node whose instance is checked.
         node: NodeId,
     },
 }
 
-/// All controller managers.
+/// The controller managers of all control-plane nodes, and their leader election.
 #[derive(Clone, Debug)]
 pub struct Controllers {
     election: Election,
@@ -168,7 +168,7 @@ pub struct Controllers {
 }
 
 impl Controllers {
-    /// One on each master, none running yet. `clients` are their API clients, by master.
+    /// Creates one stopped controller manager per control-plane node. `clients` are their API clients, indexed by node.
     pub fn new(clients: Vec<ClientId>) -> Controllers {
         Controllers {
             election: Election::new(Component::ControllerManager, clients.clone()),
@@ -178,14 +178,14 @@ impl Controllers {
         }
     }
 
-    /// One on a new master.
+    /// Adds a stopped controller manager for a new control-plane node.
     pub fn add_master(&mut self, client: ClientId) {
         self.clients.push(client);
         self.managers.push(None);
         self.election.add(client);
     }
 
-    /// A machine, in order of its id, in failure domain `zone`; its Node object may not exist yet.
+    /// Adds a machine in failure domain `zone`. Machines must be added in id order. The Node object need not exist yet.
     pub fn add_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>, zone: u32, _ctx: &mut Ctx<'_>) {
         debug_assert_eq!(
             node.index(),
@@ -195,19 +195,19 @@ impl Controllers {
         self.machines.push(Machine { name, pool, zone: ZoneId(zone), gone: false, holds_volumes: false });
     }
 
-    /// The budgets' statuses as the store's pods and Deployments give them, for the start of a run: to be applied before
-    /// [`Controllers::begin`].
+    /// Returns the writes that initialize each PodDisruptionBudget's status from the pods and Deployments in the store.
+    /// Apply them before [`Controllers::begin`].
     pub fn first_budgets(&self, ctx: &mut Ctx<'_>) -> Vec<Change> {
         manager::first_budgets(ctx)
     }
 
-    /// Whether this master's process runs, leading or not.
+    /// Whether the controller manager on this control-plane node is running, as leader or standby.
     pub fn is_running(&self, master: MasterId) -> bool {
         self.election.is_running(master)
     }
 
-    /// The start of a run: all run, `leader` leads with its caches filled and nothing to do. The lease has been given to
-    /// its incarnation 0.
+    /// Sets up the steady state at the start of a run: all controller managers are running, and `leader` leads with
+    /// synced caches and empty queues. The Lease must already be held by its incarnation 0.
     pub fn begin(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
         self.election.begin(leader, ctx);
         let manager = ControllerManager::new(leader, self.clients[leader.index()], &self.election, ctx);
@@ -217,12 +217,12 @@ impl Controllers {
         }
     }
 
-    /// The master whose process leads, if any.
+    /// Returns the control-plane node of the leading controller manager, if there is one.
     pub fn leader(&self) -> Option<MasterId> {
         self.election.leader()
     }
 
-    /// One of their own events.
+    /// Handles a scheduled controller manager event.
     pub fn step(&mut self, event: ControllersEvent, ctx: &mut Ctx<'_>) {
         let master = match event {
             ControllersEvent::Lease(event) => {
@@ -258,26 +258,28 @@ impl Controllers {
         }
     }
 
-    /// The watch of this master's process has moved. Only the leader's is delivered.
+    /// Processes the watch events that a controller manager receives between revisions `from` and `to`. Does nothing
+    /// unless it is the leader.
     pub fn heard(&mut self, master: MasterId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
         if let Some((manager, machines)) = self.acting(master) {
             manager.heard(from, to, machines, ctx);
         }
     }
-    /// Everything is listed anew, at this revision.
+    /// Makes a leading controller manager relist all objects at revision `at`.
     pub fn listed(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
         if let Some((manager, machines)) = self.acting(master) {
             manager.listed(at, machines, ctx);
         }
     }
-    /// The process's writes are stored again, or no longer.
+    /// Tells a controller manager whether its API writes currently succeed.
     pub fn served(&mut self, master: MasterId, served: bool, ctx: &mut Ctx<'_>) {
         self.election.served(master, served, ctx);
         if served && let Some((manager, machines)) = self.acting(master) {
             manager.try_fill(machines, ctx);
         }
     }
-    /// A node's lease renewals go on, or have stopped.
+    /// Reports that a node started or stopped renewing its Lease (`beating`). A stop schedules the health check that
+    /// will detect it.
     pub fn pulse(&mut self, node: NodeId, beating: bool, ctx: &mut Ctx<'_>) {
         if beating {
             return;
@@ -288,7 +290,8 @@ impl Controllers {
             }
         }
     }
-    /// The cloud has removed a node's machine: its Node object will be deleted once it is not Ready.
+    /// Records that the cloud provider removed a node's instance. The Node object is deleted once it is no longer
+    /// Ready.
     pub fn machine_gone(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.machines[node].gone = true;
         for master in self.managers.ids() {
@@ -297,7 +300,7 @@ impl Controllers {
             }
         }
     }
-    /// The cloud's detaching of a machine's volumes hangs from now on, or no longer.
+    /// Sets whether the cloud provider's volume detach operations hang for this node.
     pub fn volumes_hang(&mut self, node: NodeId, hang: bool, ctx: &mut Ctx<'_>) {
         self.machines[node].holds_volumes = hang;
         for master in self.managers.ids().filter(|_| !hang) {
@@ -306,16 +309,16 @@ impl Controllers {
             }
         }
     }
-    /// The clock of this master's machine runs at another pace, in percent of time.
+    /// Sets the clock speed of a control-plane node for leader election, as a percentage of normal speed.
     pub fn set_pace(&mut self, master: MasterId, pace: u32) {
         self.election.set_pace(master, pace);
     }
-    /// The process gets a signal.
+    /// Delivers SIGTERM or SIGKILL to the controller manager on this control-plane node.
     pub fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
         let turn = self.election.signal(master, signal, ctx);
         self.turn(turn, ctx);
     }
-    /// The process starts.
+    /// Starts the controller manager on this control-plane node at `version`.
     pub fn start(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
         self.election.start(master, version, ctx);
     }
@@ -325,7 +328,8 @@ impl Controllers {
         Some((manager, &self.machines))
     }
 
-    /// A process that begins to lead fills its caches; one that ends forgets everything.
+    /// Applies a leadership change: a new leader begins to sync its caches, and a former leader drops all controller
+    /// state.
     fn turn(&mut self, turn: Option<Turn>, ctx: &mut Ctx<'_>) {
         match turn {
             Some(Turn::Leads(master)) => {

@@ -1,7 +1,8 @@
-//! Node lifecycle controller: finds nodes that fell silent, marks their pods, and taints.
+//! Node lifecycle controller: detects nodes that stopped sending heartbeats, marks their pods not Ready, and taints the
+//! nodes.
 //!
-//! Source: `pkg/controller/nodelifecycle/node_lifecycle_controller.go`. The monitor's ticks are events only where one
-//! can find something; a tick does the same whether or not those before it were.
+//! Source: `pkg/controller/nodelifecycle/node_lifecycle_controller.go`. A periodic health check ("tick") is scheduled
+//! only when it could detect a change. Its result does not depend on whether earlier ticks were skipped.
 
 use super::cache::has_ended;
 use super::desk::{Desk, Errand};
@@ -18,23 +19,23 @@ use crate::world::spec::Eviction;
 use crate::world::store::{Change, NodeObject, NodeReady, PodObject};
 use crate::world::tables::pulse::LEASE_RENEW;
 
-/// A node in the controller's memory.
+/// The node lifecycle controller's state for one node.
 #[derive(Clone, Copy, Debug)]
 struct Watched {
-    /// The Ready condition as the controller holds it; `None`: no such node.
+    /// The controller's view of the node's Ready condition, or `None` if the Node does not exist.
     ready: Option<NodeReady>,
-    /// Probes before this do not count: a new leader's first, or the end of a full disruption.
+    /// The grace period starts no earlier than this: when a new leader started, or when a full disruption ended.
     floor: Time,
-    /// Whether it should have the NoExecute taint; without such taints, whether its pods were deleted.
+    /// Whether the node should have the NoExecute taint. Without taint-based eviction, whether its pods were deleted.
     no_execute: bool,
-    /// Some of its pods could not be marked; the next tick tries again.
+    /// Whether marking some of the node's pods not Ready failed. The next health check retries.
     pods_left: bool,
-    /// Its pods are marked once its condition is.
+    /// Whether to mark the node's pods not Ready once its Ready condition is observed as Unknown.
     marks: bool,
 }
 
 impl Watched {
-    /// Whether it was heard of as Ready, and nothing is left to do for it.
+    /// Whether the node is Ready and has no pending pod updates and no NoExecute taint.
     fn is_well(&self) -> bool {
         self.ready == Some(NodeReady::True) && !self.pods_left && !self.no_execute
     }
@@ -42,24 +43,25 @@ impl Watched {
 
 const UNSEEN: Watched = Watched { ready: None, floor: Time::ZERO, no_execute: false, pods_left: false, marks: false };
 
-/// The controller.
+/// The state of the node lifecycle controller.
 #[derive(Clone, Debug)]
 pub(super) struct NodeLifecycle {
     phase: Time,
     default_grace: Span,
     default_eviction: Eviction,
-    /// The pending tick.
+    /// Time of the next scheduled health check, or `Time::NEVER`.
     tick: Time,
     nodes: Vec<Watched>,
     roll: RollCall,
     zones: Vec<Zone>,
     all_full: bool,
-    /// Every tick is an event. For tests: outcomes must be the same.
+    /// Schedules every periodic health check. Tests use this to check that skipping them does not change results.
     pub(super) eager: bool,
 }
 
 impl NodeLifecycle {
-    /// A monitor whose ticks stand at `phase + k * period`. A new leader's first tick is its probe of all nodes.
+    /// Creates a controller whose health checks run at `phase + k * period`. For a new leader, `phase` is the time at
+    /// which it first lists all nodes.
     pub(super) fn new(phase: Time, behaviour: &Behaviour) -> NodeLifecycle {
         NodeLifecycle {
             phase,
@@ -74,7 +76,8 @@ impl NodeLifecycle {
         }
     }
 
-    /// A node as a new leader lists it; probes before `floor` do not count.
+    /// Initializes a node's state from a new leader's initial list. The node's grace period starts no earlier than
+    /// `floor`.
     pub(super) fn list(&mut self, node: NodeId, floor: Time, desk: &Desk<'_>, ctx: &Ctx<'_>) {
         let object = desk.node(node, ctx);
         *self.watched(node) = Watched {
@@ -86,7 +89,8 @@ impl NodeLifecycle {
         };
     }
 
-    /// A Node object was heard of. Its NoSchedule taint follows at once, the rest at the next tick.
+    /// Handles an observed Node change. The NoSchedule taint is reconciled immediately, and everything else at the next
+    /// health check.
     pub(super) fn node_changed(&mut self, node: NodeId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let heard = desk.node(node, ctx).map(|object| (object.ready, object.no_schedule));
         let watched = self.watched(node);
@@ -107,20 +111,21 @@ impl NodeLifecycle {
         }
     }
 
-    /// A node's renewals have stopped: the tick that will find out.
+    /// Schedules the health check that will detect that the node has stopped renewing its Lease.
     pub(super) fn pulse_stopped(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if let Some(at) = self.detection(node, desk, ctx) {
             self.wake(at, desk, ctx);
         }
     }
 
-    /// Some pods of a lost node, or the node itself, could not be marked.
+    /// Schedules a retry after a failed write of a node's Ready condition or, if `pods` is set, of its pods' readiness.
     pub(super) fn failed(&mut self, node: NodeId, pods: bool, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         self.watched(node).pods_left |= pods;
         self.wake(ctx.now + Span::nanos(1), desk, ctx);
     }
 
-    /// One pass over all nodes: who fell silent, who gets or loses NoExecute, how disturbed the zones are.
+    /// Runs one health check over all nodes: detects missed heartbeats, decides which nodes gain or lose the NoExecute
+    /// taint, and updates each zone's disruption state.
     pub(super) fn tick(&mut self, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if self.tick != ctx.now {
             return;
@@ -178,7 +183,7 @@ impl NodeLifecycle {
         self.plan_tick(desk, ctx);
     }
 
-    /// Lets nodes of a zone's queue pass, as its bucket allows.
+    /// Starts eviction for the nodes in a zone's queue, as far as the zone's rate limit allows.
     pub(super) fn zone_pass(&mut self, zone: ZoneId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let index = self.zone(zone);
         if self.zones[index].pass != ctx.now {
@@ -193,14 +198,15 @@ impl NodeLifecycle {
                     Eviction::Timeout => delete_pods(node, desk, ctx),
                 }
             } else if self.watched(node).ready != Some(NodeReady::True) {
-                // Its loss has not been heard back yet: the next tick queues it again (`SetRemove`).
+                // The watch has not delivered the Unknown condition yet. The next health check requeues the node
+                // (`SetRemove`).
                 self.wake(ctx.now + Span::nanos(1), desk, ctx);
             }
         }
         self.plan_passes(desk, ctx);
     }
 
-    /// One sync of a node's taints.
+    /// Updates the node's NoSchedule and NoExecute taints to match its health.
     pub(super) fn reconcile_taints(&mut self, node: NodeId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let Some(object) = desk.node(node, ctx) else { return };
         let taints = self.eviction(ctx) == Eviction::Taints;
@@ -212,9 +218,11 @@ impl NodeLifecycle {
         }
     }
 
-    /// A silent node: its condition becomes Unknown; if it was Ready, all its pods are marked not Ready, without
-    /// regard to tolerations or the zone's pace. A node whose condition cannot be written is skipped, its pods too: both
-    /// are written at once here, but where a webhook may refuse the first.
+    /// Handles a node that missed its heartbeats: sets its Ready condition to Unknown and, if it was Ready, marks all
+    /// its pods not Ready regardless of tolerations and zone rate limits.
+    ///
+    /// The real controller skips the pods if the condition cannot be written. Here both writes are sent together,
+    /// unless a webhook could reject the first.
     fn lose(&mut self, node: NodeId, object: &NodeObject, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let watched = self.watched(node);
         watched.ready = Some(NodeReady::Unknown);
@@ -235,8 +243,9 @@ impl NodeLifecycle {
         }
     }
 
-    /// While no node of any zone is Ready the controller blames itself: no NoExecute taints at all, and afterwards all
-    /// clocks start over. Otherwise each zone's state sets its pace.
+    /// Updates the zones' eviction rates from `counts`, their numbers of Ready and not Ready nodes. While no node in
+    /// any zone is Ready, the controller assumes that it is itself cut off and removes all NoExecute taints. When that
+    /// ends, all grace periods restart.
     fn disruption(&mut self, counts: &[(u32, u32)], queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let state = |(ready, not): &(u32, u32)| zones::state(*ready, *not);
         let all = counts.iter().filter(|count| **count != (0, 0)).all(|count| state(count) == ZoneState::Full);
@@ -266,8 +275,8 @@ impl NodeLifecycle {
         for index in 0..self.zones.len() {
             let zone = &mut self.zones[index];
             let Some(at) = zone.next_pass(ctx.now) else { continue };
-            // The queues have a clock of their own: a node is not passed in the instant in which it is queued, when
-            // its loss could not have been heard back.
+            // The eviction queues run on their own timer. Never process a node at the instant it is queued, because the
+            // watch cannot have delivered its Unknown condition yet.
             let at = (at + Span::nanos(1)).next_tick(self.phase, PASS_PERIOD);
             if at < zone.pass {
                 zone.pass = at;
@@ -296,13 +305,13 @@ impl NodeLifecycle {
         }
     }
 
-    /// The deletion of a pod of a lost node failed: the next tick deletes what is left.
+    /// Schedules a retry at the next health check after deleting a pod from an unhealthy node failed.
     pub(super) fn eviction_failed(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         self.watched(node).no_execute = false;
         self.wake(ctx.now + Span::nanos(1), desk, ctx);
     }
 
-    /// Makes the first tick at or after `at` an event.
+    /// Schedules the first periodic health check at or after `at`, unless an earlier one is already scheduled.
     pub(super) fn wake(&mut self, at: Time, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let at = at.max(ctx.now).next_tick(self.phase, ctx.spec.control_plane.controllers.node_monitor_period);
         if at < self.tick {
@@ -311,7 +320,8 @@ impl NodeLifecycle {
         }
     }
 
-    /// When a node that no longer renews will be found; `None` while it renews, or is lost already.
+    /// Returns when a node that stopped renewing its Lease will be considered unreachable. Returns `None` if it is
+    /// still renewing or is already marked Unknown.
     fn detection(&self, node: NodeId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Option<Time> {
         if ctx.pulses.is_beating(node) {
             return None;
@@ -321,28 +331,31 @@ impl NodeLifecycle {
         (!lost).then(|| self.deadline(node, ctx))
     }
 
-    /// Whether it renews its lease, and more often than anybody would miss a renewal: no tick finds it silent.
+    /// Whether the node renews its Lease at least once per grace period, so that no health check can find it
+    /// unreachable.
     fn renews(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
         ctx.pulses.is_beating(node) && LEASE_RENEW <= self.grace(ctx)
     }
 
-    /// The tick that saw the node's last renewal.
+    /// Returns the time of the health check that observed the node's last Lease renewal (`probeTimestamp`).
     fn probe(&self, node: NodeId, ctx: &Ctx<'_>) -> Time {
         let watched = self.nodes.get(node.index()).copied().unwrap_or(UNSEEN);
         let seen = ctx.pulses.last(node, ctx.now) + ctx.spec.timings.watch.median();
         seen.next_tick(self.phase, ctx.spec.control_plane.controllers.node_monitor_period).max(watched.floor)
     }
 
-    /// From when on a tick finds the node silent: the grace period after the tick that saw its last renewal. A startup
-    /// grace is for nodes without any Ready condition, and a kubelet registers with one.
-    /// Source: `node_lifecycle_controller.go` tryUpdateNodeHealth.
+    /// Returns when the node counts as unreachable: one grace period after the health check that observed its last
+    /// Lease renewal. The startup grace period does not apply, because it is for nodes without a Ready condition and
+    /// kubelets register with one. Source: `node_lifecycle_controller.go` tryUpdateNodeHealth.
     fn deadline(&self, node: NodeId, ctx: &Ctx<'_>) -> Time {
         self.probe(node, ctx) + self.grace(ctx)
     }
 
-    /// From when on a tick lets a lost node's pods be deleted: counted from the last that was heard of the node, not
-    /// from the moment at which it was found lost. `None` where taints do that, or it was done.
-    /// Source: kubernetes 1.12 `monitorNodeStatus`, probeTimestamp and readyTransitionTimestamp plus podEvictionTimeout.
+    /// Returns when the pods of an unhealthy node may be deleted without taint-based eviction. For an unreachable node,
+    /// the timeout counts from its last heartbeat, not from the detection. Returns `None` if the node is Ready,
+    /// eviction uses taints, or the pods were already deleted.
+    /// Source: kubernetes 1.12 `monitorNodeStatus`, probeTimestamp and readyTransitionTimestamp plus
+    /// podEvictionTimeout.
     fn times_out(&self, node: NodeId, object: &NodeObject, ctx: &Ctx<'_>) -> Option<Time> {
         let asked = &ctx.spec.control_plane.controllers;
         let watched = self.nodes.get(node.index())?;
@@ -389,7 +402,7 @@ fn mark_pods(node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
     }
 }
 
-/// Deletes the pods of a lost node, past all budgets, DaemonSets' excepted.
+/// Deletes all pods of an unhealthy node except DaemonSet pods, ignoring PodDisruptionBudgets.
 /// Source: `util/node/controller_utils.go` `DeletePods`.
 fn delete_pods(node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
     for (pod, object) in pods_on(node, desk, ctx) {
@@ -399,7 +412,7 @@ fn delete_pods(node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
     }
 }
 
-/// The pods of a node as the process knows them.
+/// Returns the node's pods as seen in the controller manager's cache.
 pub(super) fn pods_on(node: NodeId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Vec<(crate::world::ids::PodId, PodObject)> {
     let known = |pod: &crate::world::ids::PodId| Some((*pod, desk.pod(*pod, ctx)?));
     ctx.store.pods_on(node).iter().filter_map(known).collect()

@@ -1,5 +1,4 @@
-//! Pod garbage collection: removes the pods of a Node object that is gone, and those that are being deleted on a node that
-//! is out of service.
+//! Pod garbage collection: removes the pods of deleted Nodes, and terminating pods on out-of-service nodes.
 //!
 //! Source: `pkg/controller/podgc/gc_controller.go` `gcOrphaned`, `gcTerminating`, `gcCheckPeriod`, `quarantineTime`.
 
@@ -13,12 +12,12 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::store::{Change, NodeReady, PodObject};
 
-/// The collector looks this often.
+/// Interval between pod garbage collection runs.
 const PERIOD: Span = Span::secs(20);
-/// A missing node must stay missing this long before its pods go, where the version has a quarantine.
+/// How long a Node must be missing before its pods are removed, in versions that have this quarantine.
 const QUARANTINE: Span = Span::secs(40);
 
-/// The controller: when each missing node's pods go.
+/// The pod garbage collector's state: for each node, when its orphaned pods are removed.
 #[derive(Clone, Debug)]
 pub(super) struct PodGc {
     phase: Time,
@@ -26,11 +25,11 @@ pub(super) struct PodGc {
 }
 
 impl PodGc {
-    /// A collector whose ticks stand at `phase + k * PERIOD`.
+    /// Creates a pod garbage collector that runs at `phase + k * PERIOD`.
     pub(super) fn new(phase: Time) -> PodGc {
         PodGc { phase, due: Vec::new() }
     }
-    /// A Node object, or a pod on it, was heard of.
+    /// Schedules or cancels the removal of a node's orphaned pods, after a change to the Node or one of its pods.
     pub(super) fn check(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let missing = desk.node(node, ctx).is_none();
         let found = ctx.now.next_tick(self.phase, PERIOD);
@@ -43,7 +42,7 @@ impl PodGc {
             (true, Some(_)) | (false, None) => {}
         }
     }
-    /// The quarantine is over.
+    /// Force-deletes the node's orphaned pods. Does nothing if the removal was cancelled or rescheduled.
     pub(super) fn collect(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if *self.due(node) != Some(ctx.now) {
             return;
@@ -53,7 +52,7 @@ impl PodGc {
             desk.run(Errand::Orphan, node, Change::RemovePod { pod }, ctx);
         }
     }
-    /// A removal failed: again at the next tick.
+    /// Retries a failed pod removal in the next garbage collection run.
     pub(super) fn failed(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if self.due(node).is_none() && !ctx.store.pods_on(node).is_empty() {
             let next = (ctx.now + Span::nanos(1)).next_tick(self.phase, PERIOD);
@@ -72,7 +71,8 @@ impl PodGc {
     }
 }
 
-/// The pods of a node that nobody on it will ever end: all of one that is missing, those being deleted of one that is off.
+/// Returns the pods that no kubelet will ever finish deleting: all pods of a deleted Node, or the terminating pods of a
+/// node that is not Ready and out of service.
 fn leavers(node: NodeId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Vec<PodId> {
     let ready = desk.node(node, ctx).map(|object| object.ready);
     let off = ready != Some(NodeReady::True) && desk.is_out_of_service(node, ctx);

@@ -1,8 +1,9 @@
-//! `progressDeadlineSeconds` of Deployments: a condition and nothing else; nobody rolls back.
+//! `progressDeadlineSeconds` of Deployments. Exceeding it only sets a condition; there is no rollback.
 //!
 //! Source: `pkg/controller/deployment/progress.go`, `util/deployment_util.go` `DeploymentProgressing`,
-//! `DeploymentTimedOut`. Progress is a pod more of the new template, one less of the old ones, or one more Ready. The
-//! real condition bears the time of the last progress, so that a new leader goes on from there; ours counts anew.
+//! `DeploymentTimedOut`. Progress means one more updated pod, one fewer old pod, or one more Ready pod. Simplification:
+//! the real condition stores the time of the last progress, so a new leader continues from it, whereas here the timer
+//! restarts.
 
 use super::cache::Cache;
 use super::desk::Desk;
@@ -13,7 +14,7 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::store::Change;
 
-/// How far a rollout has come.
+/// The numbers of updated, old and Ready pods of a rollout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Reached {
     updated: u32,
@@ -26,18 +27,19 @@ struct Rollout {
     app: AppId,
     template: u32,
     reached: Reached,
-    /// The last progress.
+    /// When the rollout last made progress.
     since: Time,
 }
 
-/// Rollouts that are watched.
+/// The Deployment rollouts whose progress deadline is being tracked.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress {
     rollouts: Vec<Rollout>,
 }
 
 impl Progress {
-    /// A Deployment that is not where it should be was looked at, or one of its pods was heard of.
+    /// Records any progress of the workload's rollout. If `begins` is set, starts tracking a rollout that is not
+    /// tracked yet.
     pub(super) fn look(&mut self, app: AppId, begins: bool, cache: &Cache, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let known = self.rollouts.iter().position(|rollout| rollout.app == app);
         if known.is_none() && !begins {
@@ -65,7 +67,8 @@ impl Progress {
         }
     }
 
-    /// The deadline after a progress has passed; what to write, if there was none since.
+    /// Checks a rollout's progress deadline. Returns the write that marks the rollout as stalled if it is incomplete
+    /// and made no progress in time.
     pub(super) fn deadline(&mut self, app: AppId, cache: &Cache, desk: &Desk<'_>, ctx: &mut Ctx<'_>) -> Option<Change> {
         let place = self.rollouts.iter().position(|rollout| rollout.app == app)?;
         let due = self.rollouts[place].since + ctx.spec.apps[app].rollout.progress_deadline;
@@ -79,7 +82,7 @@ impl Progress {
     }
 }
 
-/// Writes the condition.
+/// Sends the write that sets the Deployment's `ProgressDeadlineExceeded` condition.
 pub(super) fn write(
     app: AppId,
     change: Change,
@@ -91,7 +94,7 @@ pub(super) fn write(
     desk.write(Key::Deployment(app), change, ctx);
 }
 
-/// The template wanted, how far its rollout is, and whether it is complete.
+/// Returns the desired pod template, the rollout's pod counts, and whether the rollout is complete.
 fn reached(app: AppId, cache: &Cache, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Option<(u32, Reached, bool)> {
     let heard = ctx.store.deployments().at(app, desk.cursor)?;
     let mut reached = Reached::default();

@@ -1,11 +1,12 @@
-//! ReplicaSet controller: as many active pods as asked for, no more writes than expected answers.
+//! ReplicaSet controller: keeps the number of active pods at `spec.replicas`. It waits to observe its own creations and
+//! deletions (expectations) before it syncs again.
 //!
 //! Source: `pkg/controller/replicaset/replica_set.go` `manageReplicas`, `slowStartBatch`; expectations:
 //! `pkg/controller/controller_utils.go`.
 //!
-//! The pods of a Job are kept by the same code, with the pause that its controller makes after each loss: a pod that is
-//! being deleted has failed (`pkg/controller/job/job_controller.go` `isPodFailed`, `backoff_utils.go`). Not modelled:
-//! `backoffLimit`, after which a Job gives up.
+//! The same code manages the pods of a Job, with the Job controller's backoff after each pod failure. A pod that is
+//! being deleted counts as failed (`pkg/controller/job/job_controller.go` `isPodFailed`, `backoff_utils.go`). Not
+//! modelled: `backoffLimit`, after which a Job fails.
 
 use super::cache::{Cache, Mark};
 use super::desk::Desk;
@@ -19,31 +20,31 @@ use crate::world::messages::event::Event;
 use crate::world::spec::{Keeper, WorkloadKind};
 use crate::world::store::Change;
 
-/// Most pods that one sync creates or deletes. Source: `replica_set.go` `BurstReplicas`.
+/// Maximum number of pods that one sync creates or deletes. Source: `replica_set.go` `BurstReplicas`.
 const BURST: u32 = 500;
-/// The first batch of creations; each that succeeds doubles the next.
+/// Size of the first batch of pod creations. Each successful batch doubles the size of the next.
 /// Source: `controller_utils.go` `SlowStartInitialBatchSize`.
 const FIRST_BATCH: u32 = 1;
-/// Pause of a Job after the first pod that it lost, doubled with each further one, and the longest.
+/// Initial and maximum backoff of a Job after a pod failure. The backoff doubles with each failure.
 /// Source: `job_controller.go` DefaultJobPodFailureBackOff, MaxJobPodFailureBackOff.
 const JOB_PAUSE: (Span, Span) = (Span::secs(10), Span::mins(10));
 
-/// What the controller waits for in one ReplicaSet.
+/// The controller's expectations and pending work for one ReplicaSet.
 #[derive(Clone, Debug, Default)]
 struct Work {
-    /// Creations not yet heard of.
+    /// Number of pod creations that the watch has not confirmed yet.
     creations: u32,
-    /// Deletions not yet heard of.
+    /// Pods whose deletion the watch has not confirmed yet.
     deletions: Vec<PodId>,
-    /// Creations of this sync not yet sent, and the next batch's size.
+    /// Number of pod creations in this sync that have not been sent yet. `batch` is the size of the next batch.
     to_create: u32,
     batch: u32,
-    /// Pods that a Job has lost so far, and when it makes others.
+    /// Number of a Job's pods that have failed so far. No replacement is created before `rests_until`.
     lost: u32,
     rests_until: Time,
 }
 
-/// The controller.
+/// The state of the ReplicaSet controller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReplicaSets {
     sets: Vec<Work>,
@@ -57,7 +58,7 @@ impl ReplicaSets {
         &mut self.sets[set.index()]
     }
 
-    /// A pod of the set was heard of: expectations come true, and the set is queued if its count is off.
+    /// Handles an observed pod change: updates the ReplicaSet's expectations, and queues it if its pod count is wrong.
     pub(super) fn pod_changed(
         &mut self,
         set: SetId,
@@ -80,7 +81,7 @@ impl ReplicaSets {
         self.check(set, cache, queue, desk, ctx);
     }
 
-    /// Queues the set if its count is off and nothing is expected any more.
+    /// Queues the ReplicaSet if its pod count differs from `spec.replicas` and no expectations or backoff are pending.
     pub(super) fn check(
         &mut self,
         set: SetId,
@@ -101,7 +102,7 @@ impl ReplicaSets {
         }
     }
 
-    /// Creates or deletes towards what is asked for.
+    /// Creates or deletes pods to bring the ReplicaSet to `spec.replicas`.
     pub(super) fn reconcile(
         &mut self,
         set: SetId,
@@ -130,8 +131,8 @@ impl ReplicaSets {
         }
     }
 
-    /// All writes of a sync, or of one batch of it, are answered. A failed creation is expected no longer, and the
-    /// batches after it are not sent.
+    /// Called when all writes of a batch are answered. Sends the next batch of creations, or cancels the remaining
+    /// batches if a write failed. Returns whether the sync is finished.
     pub(super) fn settled(
         &mut self,
         set: SetId,
@@ -153,8 +154,8 @@ impl ReplicaSets {
         false
     }
 
-    /// One write of the set failed: a creation is expected no longer; deletions are chosen anew, and the choice falls on
-    /// the same pods as long as they are there.
+    /// Drops the expectations for a failed write. After a failed deletion, the next sync selects pods again and picks
+    /// the same ones if they still exist.
     pub(super) fn failed(&mut self, set: SetId) {
         let work = self.work(set);
         if work.deletions.is_empty() {
@@ -166,7 +167,7 @@ impl ReplicaSets {
 }
 
 impl Work {
-    /// A Job's pod is gone, or going: the next one comes after a pause.
+    /// Records the failure or deletion of a Job's pod, and starts the backoff before its replacement.
     fn lose_one(&mut self, set: SetId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let doubled = (0..self.lost).try_fold(JOB_PAUSE.0, |pause, _| (pause < JOB_PAUSE.1).then_some(pause * 2));
         self.lost += 1;

@@ -1,11 +1,11 @@
-//! Whom the node monitor has to look at. A node that was found well, renews its lease and was not heard of since is only
-//! counted, so that a tick costs what has changed.
+//! Tracks which nodes the node health monitor must examine. A healthy node that renews its Lease and has not changed is
+//! only counted, so the cost of a check is proportional to the number of changes.
 
 use crate::base::id_set::ids_of;
 use crate::base::{IdSet, IdVec};
 use crate::world::ids::{NodeId, ZoneId};
 
-/// Nodes by whether they need a look.
+/// The nodes that need a health check (`doubted`), and the nodes known to be healthy in each zone (`well`).
 #[derive(Clone, Debug, Default)]
 pub(super) struct RollCall {
     doubted: IdSet<NodeId>,
@@ -13,12 +13,13 @@ pub(super) struct RollCall {
 }
 
 impl RollCall {
-    /// The next tick looks at this node.
+    /// Marks the node to be examined in the next health check.
     pub(super) fn doubt(&mut self, node: NodeId) {
         self.doubted.set(node, true);
     }
 
-    /// A tick begins: well is only who is not doubted, and among those that renew.
+    /// Prepares a health check: moves nodes out of the healthy sets if they were marked for examination or are not
+    /// renewing their Lease (not in `beating`).
     pub(super) fn call(&mut self, beating: &IdSet<NodeId>) {
         for well in self.well.iter_mut() {
             for word in 0..well.words() {
@@ -30,12 +31,12 @@ impl RollCall {
         }
     }
 
-    /// Those that need a look, in order.
+    /// Returns the nodes that need a health check, in id order.
     pub(super) fn doubted(&self) -> impl Iterator<Item = NodeId> {
         self.doubted.iter()
     }
 
-    /// How many of a zone are well.
+    /// Returns the number of nodes in the zone that are known to be healthy.
     pub(super) fn well_in(&self, zone: ZoneId) -> u32 {
         self.well.get(zone).map_or(0, IdSet::count)
     }

@@ -4,35 +4,35 @@
 
 use crate::world::spec::RolloutSpec;
 
-/// A ReplicaSet's counts.
+/// The desired and available replica counts of one ReplicaSet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Part {
-    /// `spec.replicas`.
+    /// The ReplicaSet's `spec.replicas`.
     pub(super) spec: u32,
-    /// `status.availableReplicas`.
+    /// The ReplicaSet's `status.availableReplicas`.
     pub(super) available: u32,
 }
 
-/// What one sync of a Deployment does.
+/// The action that one sync of a rolling update takes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Scales the new ReplicaSet.
+    /// Scales the new ReplicaSet to this count.
     New(u32),
     /// Scales old ReplicaSets to these counts, in the order given.
     Old(Vec<u32>),
-    /// Nothing for now.
+    /// No ReplicaSet can be scaled yet.
     Wait,
 }
 
-/// `maxSurge` (rounded up) and `maxUnavailable` (rounded down) of this many replicas; if both come out as 0 one pod
-/// may be unavailable. Source: `deployment_util.go` `ResolveFenceposts`.
+/// Resolves `maxSurge` (rounded up) and `maxUnavailable` (rounded down) to pod counts. If both are 0, `maxUnavailable`
+/// becomes 1. Source: `deployment_util.go` `ResolveFenceposts`.
 pub(super) fn fenceposts(rollout: &RolloutSpec, replicas: u32) -> (u32, u32) {
     let surge = rollout.max_surge.of_rounding_up(replicas);
     let unavailable = rollout.max_unavailable.of_rounding_down(replicas);
     if surge == 0 && unavailable == 0 { (0, 1) } else { (surge, unavailable.min(replicas)) }
 }
 
-/// The next step; `old` is oldest first.
+/// Returns the next step of a rolling update. `old` lists the old ReplicaSets, oldest first.
 pub(super) fn step(replicas: u32, (surge, unavailable): (u32, u32), new: Part, old: &[Part]) -> Step {
     let total = new.spec + old.iter().map(|part| part.spec).sum::<u32>();
     if new.spec > replicas {
@@ -49,14 +49,14 @@ pub(super) fn step(replicas: u32, (surge, unavailable): (u32, u32), new: Part, o
         return Step::Wait;
     }
     let mut targets: Vec<u32> = old.iter().map(|part| part.spec).collect();
-    // Pods that serve nobody go first: `cleanupUnhealthyReplicas`.
+    // Remove unavailable old pods first (`cleanupUnhealthyReplicas`).
     let mut left = can_go;
     for (target, part) in targets.iter_mut().zip(old) {
         let gone = part.spec.saturating_sub(part.available).min(left);
         *target -= gone;
         left -= gone;
     }
-    // Then those beyond what must stay available: `scaleDownOldReplicaSetsForRollingUpdate`.
+    // Then remove available old pods down to the minimum (`scaleDownOldReplicaSetsForRollingUpdate`).
     let available = new.available + old.iter().map(|part| part.available).sum::<u32>();
     let mut left = available.saturating_sub(min_available);
     for target in &mut targets {
@@ -68,16 +68,18 @@ pub(super) fn step(replicas: u32, (surge, unavailable): (u32, u32), new: Part, o
     if same { Step::Wait } else { Step::Old(targets) }
 }
 
-/// Spreads a new total over the ReplicaSets in proportion when a Deployment is scaled in the middle of a roll: each
-/// gets its share of the difference, rounded, the largest first, and the first takes what is left over. `parts` are
-/// `spec.replicas`; `was` is the total they were scaled for, `allowed` the new total, surge included in both.
-/// Source: `deployment_util.go` `GetProportion`, `sync.go` `scale`.
+/// Returns the new ReplicaSet sizes when a Deployment is scaled during a rollout. Each ReplicaSet gets a rounded,
+/// proportional share of the difference, largest first, and the largest also gets the remainder.
+///
+/// `parts` are the current `spec.replicas` values, `was` is the total they were scaled for, and `allowed` is the new
+/// total. Both totals include `maxSurge`. Source: `deployment_util.go` `GetProportion`, `sync.go` `scale`.
 pub(super) fn proportional(parts: &[u32], was: u32, allowed: u32) -> Vec<u32> {
     let total: i64 = parts.iter().map(|part| i64::from(*part)).sum();
     let mut left = i64::from(allowed) - total;
     let mut order: Vec<usize> = (0..parts.len()).collect();
     let grows = left > 0;
-    // Newer sets (later in the list) come first among equals when growing, older ones when shrinking.
+    // Among ReplicaSets of equal size, newer ones (later in the list) come first when scaling up, older ones when
+    // scaling down.
     order.sort_by_key(|i| (std::cmp::Reverse(parts[*i]), if grows { parts.len() - i } else { *i }));
     let mut targets: Vec<i64> = parts.iter().map(|part| i64::from(*part)).collect();
     for i in &order {
@@ -96,7 +98,7 @@ pub(super) fn proportional(parts: &[u32], was: u32, allowed: u32) -> Vec<u32> {
     targets.into_iter().map(|target| target as u32).collect()
 }
 
-/// `a / b` to the nearest, halves up; `b` above zero.
+/// Returns `a / b` rounded to the nearest integer, with halves rounded up. `b` must be positive.
 fn rounded(a: i64, b: i64) -> i64 {
     (2 * a + b).div_euclid(2 * b)
 }
@@ -110,7 +112,7 @@ mod tests {
         Part { spec, available }
     }
 
-    /// A second, literal version of `rolling.go`, in signed numbers and one set at a time.
+    /// Reference implementation that follows `rolling.go` literally, with signed numbers and one ReplicaSet at a time.
     fn literal(replicas: i64, surge: i64, unavailable: i64, new: (i64, i64), old: &[(i64, i64)]) -> Vec<i64> {
         let all: i64 = new.0 + old.iter().map(|o| o.0).sum::<i64>();
         let mut result: Vec<i64> = std::iter::once(new.0).chain(old.iter().map(|o| o.0)).collect();
@@ -210,8 +212,8 @@ mod tests {
 
     #[test]
     fn scaling_in_mid_roll_keeps_the_proportions_and_the_total() {
-        // The example of the Deployment documentation ("Proportional scaling"): 10 replicas, surge 3, 8 old and 5 new
-        // pods; scaled to 15 the 5 more go 3 to the larger and 2 to the smaller set.
+        // Example from the Deployment documentation ("Proportional scaling"): 10 replicas, `maxSurge` 3, 8 old and 5
+        // new pods. Scaling to 15 adds 3 pods to the larger ReplicaSet and 2 to the smaller.
         assert_eq!(proportional(&[8, 5], 13, 18), vec![11, 7]);
         for was in 1..12_u32 {
             for a in 0..=was {

@@ -1,10 +1,12 @@
-//! StatefulSet controller: identities in order, each at most once.
+//! StatefulSet controller: manages pods in ordinal order, with at most one pod per ordinal.
 //!
-//! Source: `pkg/controller/statefulset/stateful_set_control.go` `updateStatefulSet`, `newVersionedStatefulSetPod`. One
-//! sync goes over the identities from 0 and stops at the first that is not as it should be, unless pods are managed in
-//! parallel; only past that it rolls a new template out, from the highest identity down to `partition`, one at a time.
-//! So a pod that never gets Ready blocks everything behind it, the way back to the old template too. A pod on a lost
-//! node is terminating for as long as its object is there, and nothing replaces it (at most one).
+//! Source: `pkg/controller/statefulset/stateful_set_control.go` `updateStatefulSet`, `newVersionedStatefulSetPod`. A
+//! sync checks the ordinals from 0 and stops at the first pod that is missing or unavailable, unless
+//! `podManagementPolicy` is `Parallel`. Only then does it roll out a new template, one pod at a time from the highest
+//! ordinal down to `partition`.
+//!
+//! A pod that never becomes Ready therefore blocks all later steps, including a rollback. A terminating pod on an
+//! unreachable node is not replaced while its Pod object exists.
 
 use super::cache::has_ended;
 use super::desk::Desk;
@@ -17,10 +19,10 @@ use crate::world::messages::event::Event;
 use crate::world::spec::{RolloutKind, WorkloadKind};
 use crate::world::store::{Change, Phase, PodObject};
 
-/// What an app's identities hold, as heard.
+/// A StatefulSet's observed pods, indexed by ordinal.
 struct Identities {
     pods: Vec<Option<(PodId, PodObject)>>,
-    /// Beyond `spec.replicas`, the highest first.
+    /// Pods whose ordinal is at or above `spec.replicas`, highest first.
     condemned: Vec<(u32, PodId, PodObject)>,
 }
 
@@ -41,7 +43,7 @@ impl Identities {
     }
 }
 
-/// One sync of a StatefulSet.
+/// Runs one sync of a StatefulSet: creates missing pods, deletes surplus ones, then continues any rolling update.
 pub(super) fn reconcile(app: AppId, queue: &mut Workqueue, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
     let store = ctx.store;
     let Some(heard) = store.deployments().at(app, desk.cursor) else { return };
@@ -61,9 +63,10 @@ pub(super) fn reconcile(app: AppId, queue: &mut Workqueue, desk: &Desk<'_>, ctx:
 
 struct Sync<'s, 'd, 'c> {
     app: AppId,
-    /// The wanted template's revision.
+    /// The revision of the desired pod template.
     newest: SetId,
-    /// That of the identities below the partition: a rollout with one never completes.
+    /// The revision for ordinals below `partition`. A partitioned rollout never completes, so this is the oldest
+    /// revision.
     oldest: SetId,
     queue: &'s mut Workqueue,
     desk: &'s Desk<'d>,
@@ -81,14 +84,15 @@ impl Sync<'_, '_, '_> {
     fn in_parallel(&self) -> bool {
         matches!(self.ctx.spec.apps[self.app].kind, WorkloadKind::StatefulSet { parallel: true })
     }
-    /// Below the partition an identity keeps the old template, also when its pod is made anew.
+    /// Returns the revision for a new pod. Ordinals below `partition` keep the old template even when the pod is
+    /// recreated.
     fn revision(&self, ordinal: u32) -> SetId {
         let rollout = &self.ctx.spec.apps[self.app].rollout;
         let held = rollout.kind == RolloutKind::RollingUpdate && ordinal < rollout.partition;
         if held { self.oldest } else { self.newest }
     }
 
-    /// Goes over the identities in order; whether the sync ends here.
+    /// Creates missing pods and deletes finished ones in ordinal order. Returns true if the sync must stop and wait.
     fn creates_and_waits(&mut self, identities: &Identities) -> bool {
         let ordered = !self.in_parallel();
         for (ordinal, place) in identities.pods.iter().enumerate() {
@@ -124,7 +128,8 @@ impl Sync<'_, '_, '_> {
         false
     }
 
-    /// The highest identity of an old template goes, once all above it are healthy, or available, by version.
+    /// Deletes the outdated pod with the highest ordinal, once all pods above it are healthy (or available, depending
+    /// on the version).
     fn rolls(&mut self, identities: &Identities) {
         let rollout = &self.ctx.spec.apps[self.app].rollout;
         if rollout.kind == RolloutKind::OnDelete {
@@ -151,7 +156,7 @@ impl Sync<'_, '_, '_> {
         }
     }
 
-    /// Healthy for `minReadySeconds`. A sync follows when it becomes so.
+    /// Whether the pod has been healthy for `minReadySeconds`. If it is still waiting for that, schedules a recheck.
     fn is_available(&mut self, object: &PodObject) -> bool {
         let at = object.ready_since + self.ctx.spec.apps[self.app].rollout.min_ready;
         if !is_healthy(object) {

@@ -1,7 +1,8 @@
-//! NoExecute taint manager: deletes the pods of a tainted node when their toleration has run out, past all budgets.
+//! NoExecute taint manager: deletes the pods of a tainted node when their tolerations expire, ignoring
+//! PodDisruptionBudgets.
 //!
-//! Source: `pkg/controller/nodelifecycle/scheduler/taint_manager.go`; the tolerations are those that the
-//! DefaultTolerationSeconds admission plugin adds. A new leader's clock starts when it first sees the taint.
+//! Source: `pkg/controller/nodelifecycle/scheduler/taint_manager.go`. The tolerations are those added by the
+//! DefaultTolerationSeconds admission plugin. A new leader starts its timer when it first observes the taint.
 
 use super::ControllersEvent;
 use super::cache::has_ended;
@@ -13,20 +14,21 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::store::Change;
 
-/// A deletion that failed is tried again after this. Source: `taint_manager.go` `retries` 5, 10 ms apart; ours goes on.
+/// Delay before a failed pod deletion is retried. Source: `taint_manager.go` `retries` (5 attempts, 10 ms apart); the
+/// simulation retries without limit.
 const RETRY: Span = Span::millis(10);
 
-/// The controller: when each tainted node's pods go.
+/// The taint eviction controller's state: for each tainted node, when its pods are deleted.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TaintEviction {
     due: Vec<Option<Time>>,
 }
 
 impl TaintEviction {
-    /// A Node object was heard of: its clock starts or stops.
+    /// Starts or cancels a node's eviction timer according to its observed taints.
     pub(super) fn node_changed(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let object = desk.node(node, ctx);
-        // Nothing tolerates a node that is out of service.
+        // No pod tolerates the `out-of-service` taint.
         let abandoned = object.is_some_and(|object| object.out_of_service);
         let tainted = abandoned || object.is_some_and(|object| object.no_execute.is_some());
         let toleration = if abandoned { Span::ZERO } else { ctx.spec.control_plane.controllers.toleration };
@@ -38,7 +40,7 @@ impl TaintEviction {
             (true, Some(_)) | (false, None) => {}
         }
     }
-    /// The toleration has run out.
+    /// Deletes the node's pods whose tolerations have expired. Does nothing if the timer was cancelled or moved.
     pub(super) fn evict(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if *self.due(node) != Some(ctx.now) {
             return;
@@ -48,13 +50,13 @@ impl TaintEviction {
             if ctx.store.layout().app(object.app).tolerates_unreachable && !out_of_service {
                 continue;
             }
-            // The DaemonSet controller's tolerations have no end (`util/daemonset_util.go`).
+            // DaemonSet pods tolerate these taints indefinitely (`util/daemonset_util.go`).
             if object.is_live() && !has_ended(object.phase) && !ctx.spec.apps[object.app].is_daemon() {
                 desk.run(Errand::TaintEviction, node, Change::DeletePod { pod, grace: None }, ctx);
             }
         }
     }
-    /// A deletion failed.
+    /// Schedules a retry after deleting a pod from the node failed.
     pub(super) fn failed(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let at = ctx.now + RETRY;
         if self.due(node).is_some_and(|due| due <= ctx.now) {

@@ -7,23 +7,25 @@ use crate::world::spec::{BudgetRule, BudgetSpec, Spec, UnhealthyEviction};
 use crate::world::store::{ApiError, Endpoint, NodeObject, NodeReady, Phase};
 use crate::world::testkit::{FakeCluster, small_spec};
 
-/// Controllers on a fake whose API stores, answers and tells at once, with kubelets that start and stop pods at once.
+/// Test harness: the controllers with an API server that has no latency, and kubelets that start and stop pods
+/// instantly.
 struct Play {
     fake: FakeCluster,
     controllers: Controllers,
     told: Revision,
     kubelets: bool,
-    /// Answers every write with this instead of storing it.
+    /// If set, every controller write fails with this error.
     broken: Option<ApiError>,
     writes: Vec<(Time, Change)>,
-    /// Fewest pods of the first app that were Ready at any time, and most that existed.
+    /// The minimum number of Ready pods and the maximum number of non-terminating pods that the first workload has had.
     range: (usize, usize),
 }
 
 const START: Version = Version::new(1, 20, 2);
 
 impl Play {
-    /// A quiet cluster of `nodes` nodes, node `i` in zone `i % zones`, all pods Ready, master 0 leading of two.
+    /// Creates a steady-state cluster of `nodes` nodes with all pods Ready. Node `i` is in zone `i % zones`. There are
+    /// two controller managers, and the first is the leader.
     fn new(spec: Spec, nodes: u32, zones: u32, seed: u64) -> Play {
         let mut fake = FakeCluster::new(spec, seed);
         let clients: Vec<ClientId> = (0..2).map(|_| fake.watches.add(Revision(1))).collect();
@@ -82,7 +84,7 @@ impl Play {
     fn put(&mut self, change: Change) {
         self.fake.store.apply(&change, self.fake.now).expect("the test's own write is admitted");
     }
-    /// An outsider's write, heard at once.
+    /// Applies a write from another client and delivers it to the controllers immediately.
     fn write(&mut self, change: Change) -> Result<(), ApiError> {
         let result = self.fake.store.apply(&change, self.fake.now).map(|_| ());
         self.spread();
@@ -92,7 +94,7 @@ impl Play {
         self.fake.pulses.set(node, false, self.fake.now);
         self.controllers.pulse(node, false, &mut self.fake.ctx());
     }
-    /// Plays up to `end` seconds.
+    /// Runs the simulation until time `end`, in seconds.
     fn until(&mut self, end: u64) {
         let end = Time::ZERO + Span::secs(end);
         self.spread();
@@ -106,7 +108,8 @@ impl Play {
         }
         self.fake.now = end;
     }
-    /// Stores requests, answers them, and tells of them, until nothing follows any more at this instant.
+    /// Applies and answers pending writes and delivers their watch events, until nothing more happens at the current
+    /// time.
     fn spread(&mut self) {
         loop {
             let requests = std::mem::take(&mut self.fake.out.requests);
@@ -204,8 +207,8 @@ fn an_event_stays_small() {
     assert!(size_of::<Event>() <= 24, "{}", size_of::<Event>());
 }
 
-/// `replica_set.go`: a pod that is being deleted no longer counts, so its replacement comes at once; `disruption.go`
-/// gives the budget back when the replacement is Ready.
+/// A terminating pod no longer counts as a replica, so it is replaced immediately (`replica_set.go`). The PDB allows a
+/// disruption again once the replacement is Ready (`disruption.go`).
 #[test]
 fn an_evicted_pod_is_replaced_its_endpoint_leaves_and_the_budget_refills() {
     let mut play = Play::new(spec(6), 3, 1, 1);
@@ -266,11 +269,12 @@ fn a_budget_over_several_apps_adds_them_up() {
     }];
     let play = Play::new(spec, 3, 1, 1);
     let budget = play.fake.store.budgets().now(BudgetId(0));
-    // 75 % of 10, rounded up.
+    // `desiredHealthy` is 75% of 10, rounded up.
     assert_eq!((budget.expected, budget.desired, budget.healthy, budget.allowed), (10, 8, 10, 2));
 }
 
-/// `node_lifecycle_controller.go`: grace - U(0,10) + U(0,5) after a power cut, 30 to 45 s with 40 s of grace.
+/// After a power loss, detection takes the grace period minus up to 10 s (Lease age) plus up to 5 s (monitor period):
+/// 30 to 45 s with a 40 s grace period (`node_lifecycle_controller.go`).
 #[test]
 fn a_silent_node_is_found_between_30_and_45_seconds_later_and_all_its_pods_are_marked() {
     let (mut first, mut last, mut sum) = (f64::MAX, 0.0_f64, 0.0);
@@ -319,8 +323,8 @@ fn every_monitor_tick_as_an_event_finds_the_same_at_the_same_time() {
     }
 }
 
-/// DefaultTolerationSeconds: 300 s after the NoExecute taint the pods go, whatever budgets say; pod GC or the kubelet
-/// ends them.
+/// Pods are deleted 300 s after the NoExecute taint (DefaultTolerationSeconds), regardless of PodDisruptionBudgets. Pod
+/// garbage collection or the kubelet then removes them.
 #[test]
 fn pods_of_a_lost_node_are_deleted_when_their_toleration_ends() {
     let mut play = Play::new(spec(6), 3, 1, 5);
@@ -350,7 +354,7 @@ fn a_node_that_comes_back_loses_its_taints_and_keeps_its_pods() {
     assert!(play.fake.out.queue.is_empty());
 }
 
-/// `handleDisruption`: with every zone fully disturbed nobody is evicted, though all pods are marked not Ready.
+/// When every zone is fully disrupted, all pods are marked not Ready but none is evicted (`handleDisruption`).
 #[test]
 fn when_all_nodes_fall_silent_none_is_tainted_no_execute() {
     let mut play = Play::new(spec(6), 3, 3, 5);
@@ -367,8 +371,8 @@ fn when_all_nodes_fall_silent_none_is_tainted_no_execute() {
     assert!(play.wrote(|change| matches!(change, Change::DeletePod { .. })).is_empty());
 }
 
-/// Cloud node lifecycle controller: the Node object goes once it is not Ready; pod GC then removes what is left of its
-/// pods 40 to 60 s later (`gc_controller.go`).
+/// The cloud node lifecycle controller deletes the Node object once it is not Ready. Pod garbage collection removes its
+/// remaining pods 40 to 60 s later (`gc_controller.go`).
 #[test]
 fn a_machine_that_is_gone_takes_its_node_object_and_then_its_pods_along() {
     let mut play = Play::new(spec(6), 3, 1, 9);
@@ -385,7 +389,7 @@ fn a_machine_that_is_gone_takes_its_node_object_and_then_its_pods_along() {
     assert!((40.0..=60.1).contains(&wait), "{wait}");
 }
 
-/// Nobody updates anything until a standby has taken the lease and filled its caches; then everything at once.
+/// No controller acts until a standby has acquired the Lease and synced its caches. It then catches up on all changes.
 #[test]
 fn a_gap_without_a_leader_freezes_everything_until_the_next_one_acts() {
     let mut play = Play::new(spec(6), 3, 1, 2);
@@ -440,7 +444,8 @@ fn a_rollout_replaces_every_pod_and_never_goes_below_what_must_stay() {
     }
 }
 
-/// `slowStartBatch`: 1, 2, 4, ... creations; a failed batch ends the sync, and the back-off starts at 5 ms.
+/// Pods are created in batches of 1, 2, 4 and so on (`slowStartBatch`). A failed batch ends the sync, and the retry
+/// backoff starts at 5 ms.
 #[test]
 fn failing_writes_are_tried_again_ever_later_and_succeed_when_the_api_is_back() {
     let mut play = Play::new(spec(16), 3, 1, 2);
@@ -472,7 +477,7 @@ fn min_ready_seconds_slow_a_rollout_down() {
     assert_eq!(play.fake.store.sets().now(SetId(0)).replicas, 0);
 }
 
-/// A write that failed is no verdict: a node that renews again before the next tick is Ready as before.
+/// If marking a node Unknown fails and the node renews its Lease before the next health check, it stays Ready.
 #[test]
 fn a_node_that_comes_back_before_it_could_be_marked_is_not_tainted() {
     let mut play = Play::new(spec(6), 3, 1, 5);
@@ -493,7 +498,7 @@ fn a_node_that_comes_back_before_it_could_be_marked_is_not_tainted() {
     assert_eq!(play.node(1).ready, NodeReady::Unknown, "the next silence is found");
 }
 
-/// `disruption.go`: a status computed from an outdated budget is a conflict, and is tried again.
+/// A status write based on an outdated PodDisruptionBudget fails with a conflict and is retried (`disruption.go`).
 #[test]
 fn a_budget_that_changed_meanwhile_is_read_again() {
     let mut play = Play::new(spec(6), 3, 1, 5);
@@ -508,7 +513,7 @@ fn a_budget_that_changed_meanwhile_is_read_again() {
     assert_eq!(play.fake.store.budgets().now(BudgetId(0)).allowed, 1);
 }
 
-/// A relist after a lost watch tells the same as the watch would have.
+/// A relist after a lost watch has the same effect as the missed watch events.
 #[test]
 fn what_was_missed_is_made_up_for_by_a_relist() {
     let mut play = Play::new(spec(6), 3, 1, 5);

@@ -1,4 +1,4 @@
-//! Which pods a ReplicaSet that is scaled down deletes first.
+//! Selects which pods a ReplicaSet deletes when it scales down.
 //!
 //! Source: `pkg/controller/controller_utils.go` `ActivePodsWithRanks`.
 
@@ -10,11 +10,11 @@ use crate::world::ids::{NodeId, PodId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::store::{Phase, PodObject};
 
-/// Order of deletion: the least goes first. In turn: not bound; phase; not Ready; more siblings on its node; shorter
-/// ready; younger.
+/// Sort key for scale-down; the lowest is deleted first. In order of priority, it prefers pods that are unscheduled,
+/// Pending, not Ready, on a node with more pods of the same workload, Ready for a shorter time, and newer.
 type Rank = (bool, u8, bool, std::cmp::Reverse<u32>, u64, u64);
 
-/// The `count` active pods of the set to delete first.
+/// Returns the `count` active pods of the ReplicaSet that should be deleted first.
 pub(super) fn choose(set: SetId, count: usize, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Vec<PodId> {
     let app = ctx.store.sets().now(set).app;
     let active = |pod: &PodId| {
@@ -22,7 +22,7 @@ pub(super) fn choose(set: SetId, count: usize, desk: &Desk<'_>, ctx: &Ctx<'_>) -
         Some((*pod, object))
     };
     let pods: Vec<(PodId, PodObject)> = ctx.store.pods_of(app).iter().filter_map(active).collect();
-    // Siblings are the active pods of all the Deployment's sets: `getPodsRankedByRelatedPodsOnSameNode`.
+    // Siblings are the active pods of all the Deployment's ReplicaSets (`getPodsRankedByRelatedPodsOnSameNode`).
     let mut nodes: Vec<NodeId> = pods.iter().filter_map(|(_, pod)| pod.node).collect();
     nodes.sort_unstable();
     let siblings = |node: Option<NodeId>| match node {
@@ -44,7 +44,8 @@ pub(super) fn choose(set: SetId, count: usize, desk: &Desk<'_>, ctx: &Ctx<'_>) -
     ranked.into_iter().take(count).map(|(_, pod)| pod).collect()
 }
 
-/// `uid`: where ages compare by power of two, and ties by it.
+/// Returns the pod's scale-down sort key. `uid` is set for logarithmic scale-down, which compares ages by power of two
+/// and breaks ties by UID.
 fn rank(pod: PodObject, siblings: u32, uid: Option<Name>, now: Time) -> Rank {
     let phase = match pod.phase {
         Phase::Pending => 0,

@@ -1,11 +1,12 @@
-//! Attach-detach controller: volumes follow their pods, one node at a time.
+//! Attach/detach controller: attaches each volume to the node of the pod that uses it.
 //!
-//! Source: `pkg/controller/volume/attachdetach/reconciler/reconciler.go`. A volume is wanted where a pod that needs it is
-//! bound, terminating ones too; ReadWriteOnce, so that another node gets it only once it is detached (Multi-Attach
-//! error). It is detached when no pod there wants it and the node no longer says that it is mounted; after
-//! `maxWaitForUnmountDuration` it is taken by force. A node whose object is gone has said so for the last time: what was
-//! mounted there waits. The pod of a lost node wants its volume as long as its object is there. A node that is out of
-//! service is not waited for. Not modelled: limits of volumes on a node.
+//! Source: `pkg/controller/volume/attachdetach/reconciler/reconciler.go`. A volume is needed on a node as long as a Pod
+//! object that uses it is bound there, even if the pod is terminating or the node is unreachable. Volumes are
+//! ReadWriteOnce, so they must be detached before another node can attach them (Multi-Attach error).
+//!
+//! A volume is detached once no pod on the node needs it and the node no longer reports it as mounted, or by force
+//! after `maxWaitForUnmountDuration`. If the Node object was deleted, its last report stands, so mounted volumes wait
+//! for that timeout. Out-of-service nodes are not waited for. Not modelled: per-node volume limits.
 
 use super::ControllersEvent;
 use super::cache::has_ended;
@@ -17,16 +18,18 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, PodObject};
 
-/// A volume still mounted is detached after this long. Source: `attach_detach_controller.go` ReconcilerMaxWaitForUnmountDuration.
+/// A volume that is still mounted is force-detached after this long.
+/// Source: `attach_detach_controller.go` ReconcilerMaxWaitForUnmountDuration.
 const MAX_WAIT_FOR_UNMOUNT: Span = Span::mins(6);
-/// Period of the reconciler, and of a new try. Source: the same file, ReconcilerLoopPeriod.
+/// Period of the attach/detach reconciler, which delays each operation and retry.
+/// Source: `attach_detach_controller.go` ReconcilerLoopPeriod.
 const LOOP: Span = Span::millis(100);
 
-/// First pause after a detachment that failed, doubled each time, and the longest.
+/// Initial and maximum backoff after a failed detach. The backoff doubles after each failure.
 /// Source: `pkg/util/goroutinemap/exponentialbackoff/exponential_backoff.go`.
 const RETRY: (Span, Span) = (Span::millis(500), Span::secs(122));
 
-/// The first try, of those that follow a failure at `since`, that is not before `now`.
+/// Returns the first retry at or after `now` of a detach that first failed at `since`.
 fn next_try(since: Time, now: Time) -> Time {
     let (mut at, mut pause) = (since, RETRY.0);
     while at < now {
@@ -36,31 +39,31 @@ fn next_try(since: Time, now: Time) -> Time {
     at
 }
 
-/// What is under way for a volume.
+/// The operation in progress for a volume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Work {
     #[default]
     None,
-    /// The cloud attaches it to this node until then.
+    /// The cloud provider is attaching the volume to this node, and finishes at this time.
     Attaching(NodeId, Time),
-    /// The cloud detaches it until then.
+    /// The cloud provider is detaching the volume, and finishes at this time.
     Detaching(Time),
-    /// The cloud does not detach it; since then.
+    /// The cloud provider has been failing to detach the volume since this time.
     Hanging(Time),
-    /// Its node does not say that it is unmounted; until then.
+    /// Waiting for the node to report the volume unmounted. It is force-detached at this time.
     Waiting(Time),
 }
 
-/// The controller.
+/// The state of the attach/detach controller.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Volumes {
     work: Vec<Work>,
-    /// Operations so far, by volume: each draws anew.
+    /// Number of attach and detach operations so far for each volume. Keys the random sample of each duration.
     operations: Vec<u64>,
 }
 
 impl Volumes {
-    /// Something was heard of a volume or of a pod that needs it.
+    /// Starts attaching or detaching the volume if necessary, after a change to the volume or to a pod that uses it.
     pub(super) fn check(&mut self, volume: VolumeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if self.work.len() <= volume.index() {
             self.work.resize(volume.index() + 1, Work::None);
@@ -83,7 +86,7 @@ impl Volumes {
             }
             (None, _) => {
                 self.work[volume.index()] = Work::None;
-                // One that is being deleted needs nothing any more (`DetermineVolumeAction`).
+                // Do not attach a volume for a pod that is being deleted (`DetermineVolumeAction`).
                 if let Some((node, _)) = users.iter().find(|(_, live)| *live) {
                     let at = ctx.now + LOOP + self.lasting(volume, true, ctx);
                     self.begin(volume, Work::Attaching(*node, at), desk, ctx);
@@ -92,7 +95,7 @@ impl Volumes {
         }
     }
 
-    /// What was under way is over.
+    /// Handles the end of the volume's attach, detach or wait for unmount, and writes the result to the API server.
     pub(super) fn over(&mut self, volume: VolumeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let Some(work) = self.work.get(volume.index()).copied() else { return };
         let change = match work {
@@ -112,7 +115,7 @@ impl Volumes {
         desk.run(Errand::Volume, NodeId(volume.0), change, ctx);
     }
 
-    /// The cloud detaches a machine's volumes again: each at the next try.
+    /// Resumes the node's hanging detach operations, each at its next retry.
     pub(super) fn let_go(&mut self, node: NodeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         for index in 0..self.work.len() {
             let volume = VolumeId::from_index(index);
@@ -123,7 +126,7 @@ impl Volumes {
         }
     }
 
-    /// The API did not take it: the operation is looked at again.
+    /// Re-evaluates the volume after writing the result of an attach or detach failed.
     pub(super) fn failed(&mut self, volume: VolumeId, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         self.check(volume, desk, ctx);
     }
@@ -147,7 +150,8 @@ impl Volumes {
     }
 }
 
-/// Where pods that need the volume are bound, and whether they are not being deleted.
+/// Returns the node of each bound, unfinished pod that uses the volume, with a flag that is false if the pod is being
+/// deleted.
 fn users(volume: VolumeId, desk: &Desk<'_>, ctx: &Ctx<'_>) -> Vec<(NodeId, bool)> {
     let apps = ctx.spec.apps.ids().filter(|app| ctx.store.is_volume_of(*app, volume));
     let pods = apps.flat_map(|app| ctx.store.pods_of(app).iter().copied());

@@ -1,6 +1,8 @@
-//! Each controller has a few workers, and a worker holds its object until all writes for it are answered.
+//! Concurrency limits of the controllers. Each has a few workers, and a worker holds its object until all writes for it
+//! are answered.
 //!
-//! So where a controller's rate limit is reached, objects wait, and not writes: what is written is what was heard last.
+//! When a controller reaches its client rate limit, objects therefore wait in the queue instead of writes, so each
+//! write reflects the latest observed state.
 
 use std::collections::VecDeque;
 
@@ -8,7 +10,7 @@ use super::Key;
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::{Keeper, WorkloadKind};
 
-/// A controller with a queue of its own.
+/// A controller that has its own work queue and workers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Controller {
     Deployment,
@@ -24,7 +26,7 @@ pub(super) enum Controller {
 impl Controller {
     const COUNT: usize = Controller::NodeLifecycle as usize + 1;
 
-    /// Whose object this is.
+    /// Returns the controller responsible for the work queue key.
     pub(super) fn of(key: Key, ctx: &Ctx<'_>) -> Controller {
         match key {
             Key::Deployment(app) => match ctx.spec.apps[app].kind {
@@ -40,8 +42,9 @@ impl Controller {
         }
     }
 
-    /// How many objects it works at, at most. Source, alike in 1.25 and 1.36: `pkg/controller/*/config/v1alpha1/defaults.go`
-    /// (`Concurrent...Syncs`); `Run` in `disruption.go` and in `node_lifecycle_controller.go`.
+    /// Maximum number of objects that the controller reconciles concurrently. Source, the same in 1.25 and 1.36:
+    /// `pkg/controller/*/config/v1alpha1/defaults.go` (`Concurrent...Syncs`); `Run` in `disruption.go` and in
+    /// `node_lifecycle_controller.go`.
     const fn workers(self) -> u8 {
         match self {
             Controller::Disruption => 1,
@@ -56,16 +59,16 @@ impl Controller {
     }
 }
 
-/// The workers of all controllers of one process.
+/// The worker pools of all controllers in one controller manager process.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Workers {
     at_work: [u8; Controller::COUNT],
-    /// Objects that found none free, in order.
+    /// For each controller, the keys waiting for a free worker, oldest first.
     lines: [VecDeque<Key>; Controller::COUNT],
 }
 
 impl Workers {
-    /// Whether one is free, and takes this object up. Otherwise it joins the line.
+    /// Assigns `key` to a free worker and returns true, or queues it and returns false if all workers are busy.
     pub(super) fn take_up(&mut self, controller: Controller, key: Key) -> bool {
         let is_free = self.at_work[controller as usize] < controller.workers();
         match is_free {
@@ -75,7 +78,8 @@ impl Workers {
         is_free
     }
 
-    /// One is done with its object: the next that it takes up, or it is free.
+    /// Called when a worker finishes an object. Returns the next waiting key for it, or frees the worker if there is
+    /// none.
     pub(super) fn go_on(&mut self, controller: Controller) -> Option<Key> {
         let next = self.lines[controller as usize].pop_front();
         self.at_work[controller as usize] -= u8::from(next.is_none());

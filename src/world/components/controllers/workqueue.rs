@@ -1,4 +1,5 @@
-//! Queues of objects to reconcile: each object once, none while its writes are under way, failures with back-off.
+//! Controller work queues. An object is queued at most once, is not reconciled while its writes are in flight, and is
+//! retried with backoff after a failure.
 
 use super::desk::Desk;
 use super::workers::{Controller, Workers};
@@ -11,27 +12,30 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
 
-/// First delay of an object whose writes failed; doubled each time.
+/// Initial retry delay for an object whose writes failed. It doubles after each failure.
 /// Source: client-go `util/workqueue/default_rate_limiters.go`.
 const RETRY_FIRST: Span = Span::millis(5);
-/// The same of a Service's slices. Source: `pkg/controller/endpointslice/endpointslice_controller.go` defaultSyncBackOff.
+/// Initial retry delay of the EndpointSlice controller.
+/// Source: `pkg/controller/endpointslice/endpointslice_controller.go` defaultSyncBackOff.
 const SLICES_RETRY_FIRST: Span = Span::secs(1);
-/// Longest such delay. Source: as above.
+/// Maximum retry delay for an object whose writes failed.
+/// Source: client-go `util/workqueue/default_rate_limiters.go`.
 const RETRY_MAX: Span = Span::secs(1000);
 
-/// One object's place in its queue.
+/// The work queue state of one object.
 #[derive(Clone, Copy, Debug)]
 struct Slot {
-    /// When it is reconciled; `Time::NEVER` when not queued. An event of another moment is out of date.
+    /// When the object is reconciled, or `Time::NEVER` if it is not scheduled. `Reconcile` events at other times are
+    /// stale.
     due: Time,
-    /// Waits out a back-off.
+    /// Whether `due` is the end of a retry backoff.
     backing_off: bool,
     turn: Turn,
-    /// Writes without an answer yet.
+    /// Number of writes for this object that have not been answered yet.
     busy: u32,
-    /// Something was heard meanwhile.
+    /// Whether the object was queued again while its writes were in flight.
     dirty: bool,
-    /// One of the writes failed.
+    /// Whether any write of the current sync failed.
     failed: bool,
     failures: u32,
 }
@@ -42,14 +46,14 @@ impl Slot {
     }
 }
 
-/// How an object stands with the workers.
+/// Whether an object is waiting for, or held by, a controller worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Turn {
-    /// It needs none yet.
+    /// The object is neither waiting for a worker nor being reconciled.
     NotYet,
-    /// It waits for one, who will see all that is heard until then.
+    /// The object is waiting for a free worker, which will see all changes observed until then.
     InLine,
-    /// One of this controller's holds it.
+    /// A worker of this controller is reconciling the object.
     Held(Controller),
 }
 
@@ -63,16 +67,16 @@ const IDLE: Slot = Slot {
     failures: 0,
 };
 
-/// How an object's writes went, all of them answered.
+/// The outcome of a sync once all of its writes have been answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Settled {
-    /// At least one failed.
+    /// Whether at least one write failed.
     pub(super) failed: bool,
-    /// Something was heard meanwhile.
+    /// Whether the object changed while the writes were in flight, so that it needs another sync.
     pub(super) dirty: bool,
 }
 
-/// The queues of all controllers of one process.
+/// The work queues of all controllers in one controller manager process.
 #[derive(Clone, Debug)]
 pub(super) struct Workqueue {
     slots: [Vec<Slot>; 5],
@@ -82,7 +86,6 @@ pub(super) struct Workqueue {
 }
 
 impl Workqueue {
-    /// Empty queues.
     pub(super) fn new(spec: &Spec) -> Workqueue {
         Workqueue {
             slots: std::array::from_fn(|_| Vec::new()),
@@ -92,7 +95,8 @@ impl Workqueue {
         }
     }
 
-    /// Queues an object; it is reconciled after the controller's processing time.
+    /// Queues an object to be reconciled after a sampled processing delay, or marks it dirty if its writes are in
+    /// flight.
     pub(super) fn add(&mut self, key: Key, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         let slot = self.slot(key);
         if slot.busy > 0 {
@@ -104,19 +108,20 @@ impl Workqueue {
             self.put(key, due, false, desk, ctx);
         }
     }
-    /// Whether adding this object would change nothing.
+    /// Whether the object is already queued or marked dirty, so that `add` would have no effect.
     pub(super) fn has(&mut self, key: Key) -> bool {
         let slot = self.slot(key);
         if slot.busy > 0 { slot.dirty } else { slot.is_queued() }
     }
-    /// Whether this object is due now, and a worker takes it up. If none is free, [`Workqueue::next`] will bring it.
+    /// Returns true if the object is due now and a worker has taken it. If all workers are busy, the object waits and
+    /// is later returned by [`Workqueue::next`].
     pub(super) fn take(&mut self, key: Key, ctx: &Ctx<'_>) -> bool {
         let slot = self.slot(key);
         if slot.due != ctx.now {
             return false;
         }
         slot.due = Time::NEVER;
-        // A rollout's deadline writes out of turn.
+        // A progress deadline writes without going through the queue, so a write may already be in flight.
         if slot.busy > 0 || slot.turn == Turn::InLine {
             slot.dirty |= slot.busy > 0;
             return false;
@@ -126,7 +131,8 @@ impl Workqueue {
         self.slot(key).turn = if is_taken { Turn::Held(controller) } else { Turn::InLine };
         is_taken
     }
-    /// The worker of this object lets go of it, unless it waits for answers: what it takes up next.
+    /// Releases the worker that holds `after`, unless writes are still in flight, and returns the next key for that
+    /// worker.
     pub(super) fn next(&mut self, after: Key) -> Option<Key> {
         let slot = self.slot(after);
         let (Turn::Held(controller), 0) = (slot.turn, slot.busy) else { return None };
@@ -135,11 +141,12 @@ impl Workqueue {
         self.slot(next).turn = Turn::Held(controller);
         Some(next)
     }
-    /// A write for this object is on its way.
+    /// Records that a write for this object is in flight.
     pub(super) fn sent(&mut self, key: Key) {
         self.slot(key).busy += 1;
     }
-    /// A write for this object was answered; the last answer tells how they all went.
+    /// Records the response to one write for this object (`done` means success). After the last response, returns the
+    /// outcome of the sync.
     pub(super) fn answered(&mut self, key: Key, done: bool) -> Option<Settled> {
         let slot = self.slot(key);
         slot.failed |= !done;
@@ -151,7 +158,7 @@ impl Workqueue {
         (slot.failed, slot.dirty) = (false, false);
         Some(settled)
     }
-    /// After all answers: again with back-off, again at once, or done.
+    /// Finishes a sync: retries with backoff if a write failed, or requeues the object if it changed in the meantime.
     pub(super) fn settle(&mut self, key: Key, settled: Settled, desk: &Desk<'_>, ctx: &mut Ctx<'_>) {
         if settled.failed {
             self.retry(key, desk, ctx);

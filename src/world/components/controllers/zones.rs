@@ -1,4 +1,5 @@
-//! Zones of the node lifecycle controller: how disturbed each is, and how fast its nodes get NoExecute taints.
+//! Per-zone state of the node lifecycle controller: the disruption level, and the rate at which nodes get NoExecute
+//! taints.
 //!
 //! Source: `pkg/controller/nodelifecycle/node_lifecycle_controller.go` `ComputeZoneState`, `handleDisruption`,
 //! `setLimiterInZone`; `scheduler/rate_limited_queue.go`.
@@ -8,32 +9,32 @@ use std::collections::VecDeque;
 use crate::base::{Span, Time};
 use crate::world::ids::NodeId;
 
-/// `--node-eviction-rate` 0.1 nodes a second, as the time between two nodes; burst 1.
+/// Minimum time between node evictions in a zone: `--node-eviction-rate` of 0.1 nodes per second, with burst 1.
 const EVICTION_GAP: Span = Span::secs(10);
-/// `--secondary-node-eviction-rate` 0.01, of large zones that are partly disturbed.
+/// Minimum time between node evictions in a large, partially disrupted zone: `--secondary-node-eviction-rate` of 0.01.
 const SECONDARY_GAP: Span = Span::secs(100);
-/// `--large-cluster-size-threshold`: smaller zones that are partly disturbed stop altogether.
+/// `--large-cluster-size-threshold`. A partially disrupted zone with at most this many nodes stops evictions entirely.
 const LARGE_ZONE: u32 = 50;
-/// `--unhealthy-zone-threshold` 0.55, in percent.
+/// Percentage of not Ready nodes at which a zone is partially disrupted: `--unhealthy-zone-threshold` of 0.55.
 const UNHEALTHY_PERCENT: u32 = 55;
-/// More nodes than this must be not Ready for a partly disturbed zone. Source: `ComputeZoneState`.
+/// A zone is partially disrupted only if more than this many nodes are not Ready. Source: `ComputeZoneState`.
 const UNHEALTHY_NODES: u32 = 2;
-/// The queues are looked at this often. Source: `scheduler.NodeEvictionPeriod`.
+/// Interval at which the zones' eviction queues are processed. Source: `scheduler.NodeEvictionPeriod`.
 pub(super) const PASS_PERIOD: Span = Span::millis(100);
 
-/// How disturbed a zone is.
+/// A zone's disruption level, based on how many of its nodes are not Ready.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum ZoneState {
-    /// Hardly.
+    /// The number of not Ready nodes is below the disruption thresholds.
     #[default]
     Normal,
-    /// Many nodes are not Ready.
+    /// Partial disruption: more than two nodes, and at least 55% of the zone's nodes, are not Ready.
     Partial,
-    /// No node is Ready.
+    /// Full disruption: no node in the zone is Ready.
     Full,
 }
 
-/// The state of a zone with this many nodes Ready and not.
+/// Returns the disruption level of a zone with the given numbers of Ready and not Ready nodes.
 pub(super) fn state(ready: u32, not_ready: u32) -> ZoneState {
     if ready == 0 && not_ready > 0 {
         ZoneState::Full
@@ -44,22 +45,22 @@ pub(super) fn state(ready: u32, not_ready: u32) -> ZoneState {
     }
 }
 
-/// A zone and its queue.
+/// A zone's disruption level and rate-limited node eviction queue.
 #[derive(Clone, Debug)]
 pub(super) struct Zone {
     pub(super) state: ZoneState,
-    /// Nodes that wait for a NoExecute taint.
+    /// Nodes waiting for a NoExecute taint.
     pub(super) queue: VecDeque<NodeId>,
-    /// Time between two taints; `None`: none at all.
+    /// Minimum time between two NoExecute taints, or `None` if evictions are stopped.
     gap: Option<Span>,
-    /// When the bucket holds a token again.
+    /// When the rate limiter next has a token.
     next_free: Time,
-    /// The pending look at the queue.
+    /// When the queue is next scheduled to be processed, or `Time::NEVER`.
     pub(super) pass: Time,
 }
 
 impl Zone {
-    /// A quiet zone with a full bucket.
+    /// Creates a healthy zone whose rate limiter has a token available.
     pub(super) fn new() -> Zone {
         Zone {
             state: ZoneState::Normal,
@@ -69,7 +70,7 @@ impl Zone {
             pass: Time::NEVER,
         }
     }
-    /// Sets the pace for a state of a zone of `size` nodes.
+    /// Sets the disruption level, and the eviction rate that follows from it for a zone of `size` nodes.
     pub(super) fn pace(&mut self, state: ZoneState, size: u32, now: Time) {
         self.state = state;
         let gap = match state {
@@ -79,12 +80,12 @@ impl Zone {
         };
         self.swap(gap, now);
     }
-    /// No taints from now on: all zones are fully disturbed.
+    /// Stops evictions in this zone. Used when all zones are fully disrupted.
     pub(super) fn halt(&mut self, now: Time) {
         self.state = ZoneState::Full;
         self.swap(None, now);
     }
-    /// A new bucket is full unless the old one was being waited for. Source: `SwapLimiter`.
+    /// Replaces the rate limiter. The new one starts with a token only if the old one had one. Source: `SwapLimiter`.
     fn swap(&mut self, gap: Option<Span>, now: Time) {
         if self.gap == gap {
             return;
@@ -93,12 +94,12 @@ impl Zone {
         self.next_free = if waiting { now + gap.unwrap_or(Span::ZERO) } else { now };
         self.gap = gap;
     }
-    /// When the head of the queue may pass.
+    /// Returns when the first queued node can be evicted, or `None` if the queue is empty or evictions are stopped.
     pub(super) fn next_pass(&self, now: Time) -> Option<Time> {
         self.gap?;
         (!self.queue.is_empty()).then(|| now.max(self.next_free))
     }
-    /// Takes the head of the queue if a token is there.
+    /// Removes and returns the first queued node if the rate limiter has a token.
     pub(super) fn pop(&mut self, now: Time) -> Option<NodeId> {
         let gap = self.gap?;
         if now < self.next_free {
@@ -116,7 +117,7 @@ mod tests {
 
     #[test]
     fn zone_states_agree_with_a_literal_second_version() {
-        // `ComputeZoneState`, with the documented threshold as a fraction.
+        // Reference implementation of `ComputeZoneState`, using the documented threshold as a fraction.
         for ready in 0..80_u32 {
             for not_ready in 0..80_u32 {
                 let share = f64::from(not_ready) / f64::from(ready + not_ready).max(1.0);
