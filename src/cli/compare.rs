@@ -43,7 +43,7 @@ pub(crate) fn compare_with(
         terminal.note(&format!("{}:\n{:#}", escaped(&variant.name), variant.plan.warnings));
     }
     let question = question(&base, &variants, asked);
-    let found = joined.map(|joined| joined.found(&question)).transpose()?;
+    let found = joined.map(|joined| joined.found(&question, terminal)).transpose()?;
     let name = format!("compare-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
     let name = part::folder_name(name, asked.shard);
     let folder = RunFolder::prepare_search(&asked.out, &base.name, &base.hash, &name);

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
 use rollproof::scenario::Scenario;
+use rollproof::sim::MODEL_VERSION;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
@@ -49,10 +50,17 @@ impl<T> Joined<T> {
         Ok((first.clone(), others))
     }
 
-    /// What was found, if this program asks the same today.
-    pub(crate) fn found(self, question: &str) -> Result<BTreeMap<String, T>, Failure> {
+    /// The shards' results for this request. The results of an older model are dropped, so that the work is done again.
+    pub(crate) fn found(self, question: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
         if self.question == question {
             return Ok(self.found);
+        }
+        if let Some(model) = older_model(&self.question, question) {
+            terminal.note(&format!(
+                "note: the shards were run with model version {model}, which version {MODEL_VERSION} corrects; all of \
+                 their runs are repeated here"
+            ));
+            return Ok(BTreeMap::new());
         }
         Err(Failure::Input(format!(
             "error: shard `{}` was created by a different version of rollproof: {}\n  help: merge the shards with \
@@ -61,6 +69,16 @@ impl<T> Joined<T> {
             differing(&self.question, question)
         )))
     }
+}
+
+/// The model version of a stored request, if it is older than this program's and nothing else differs.
+fn older_model(stored: &str, current: &str) -> Option<u32> {
+    let split = |request: &str| {
+        let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;
+        Some((fields.remove("model")?.as_str()?.parse::<u32>().ok()?, fields))
+    };
+    let ((model, request), (own_model, own_request)) = (split(stored)?, split(current)?);
+    (model < own_model && request == own_request).then_some(model)
 }
 
 /// Joins the parts, and goes on with what they have found.

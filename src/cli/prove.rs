@@ -61,7 +61,7 @@ pub(crate) fn prove_with(
     }
     baseline::ready(asked, &plan, &ask)?;
     let question = question(&plan, &ask, manner(asked));
-    let found = joined.map(|joined| joined.found(&question)).transpose()?;
+    let found = joined.map(|joined| joined.found(&question, terminal)).transpose()?;
     let name = format!("prove-{}", &blake3::hash(question.as_bytes()).to_hex()[..8]);
     let name = part::folder_name(name, asked.shard);
     let folder = RunFolder::prepare_search(&asked.out, &plan.name, &plan.hash, &name);

@@ -27,4 +27,4 @@ pub(crate) use state::Grain;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the model: equal versions, scenarios and seeds give equal digests.
-pub const MODEL_VERSION: &str = "8";
+pub const MODEL_VERSION: &str = "9";

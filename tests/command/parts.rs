@@ -148,7 +148,7 @@ fn parts_that_do_not_belong_together_are_refused_with_their_places_and_what_diff
 }
 
 #[test]
-fn parts_of_another_model_are_refused_though_they_agree_with_one_another() {
+fn shards_of_a_newer_model_are_refused_although_they_agree_with_one_another() {
     let home = home();
     let home = home.path();
     for (words, of) in [(COMPARE, "comparison"), (PROVE, "proof")] {
@@ -157,7 +157,7 @@ fn parts_of_another_model_are_refused_though_they_agree_with_one_another() {
             let state = part(home, of, number).join("state.jsonl");
             let text = std::fs::read_to_string(&state).expect("it is there");
             let (before, model) = text.split_once("\"model\":\"").expect("it says which model");
-            std::fs::write(&state, format!("{before}\"model\":\"0{model}")).expect("it can be written");
+            std::fs::write(&state, format!("{before}\"model\":\"1{model}")).expect("it can be written");
         }
         let said = refused(home, &format!("merge {of} --out joined"));
         assert!(
