@@ -1,20 +1,20 @@
-//! When a group's requests are sent: its rate over time, and how many fall into a stretch of it.
+//! Request arrivals: a client group's rate over time and the number of requests sent in an interval.
 
 use crate::base::{Name, Rate, Span, Time};
 use crate::engine::{Draw, Draws};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{Arrivals, GroupSpec};
 
-/// A group's clock of requests.
+/// Generates a client group's request arrivals.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Clock {
-    /// The rate of now.
+    /// The current request rate.
     pub(super) rate: Rate,
-    /// Since when it holds; requests at equal gaps are counted from here.
+    /// When the current rate took effect. Evenly spaced arrivals are counted from this time.
     since: Time,
-    /// The first of them comes this long after `since`.
+    /// Offset of the first evenly spaced arrival from `since`.
     phase: Span,
-    /// How many rates there were.
+    /// Number of rate changes so far. Keys the random sample for `phase`.
     changes: u64,
 }
 
@@ -24,7 +24,7 @@ impl Clock {
         clock.turn(spec, name, draws, now);
         clock
     }
-    /// Takes the rate that holds from `now` on.
+    /// Switches to the request rate that applies from `now` on.
     pub(super) fn turn(&mut self, spec: &GroupSpec, name: Name, draws: &Draws, now: Time) {
         self.rate = spec.rate_at(now);
         self.since = now;
@@ -36,23 +36,23 @@ impl Clock {
         };
         self.changes += 1;
     }
-    /// Whether the rate changed at this very moment.
+    /// Whether the request rate changed exactly at `now`.
     pub(super) fn turned_at(&self, now: Time) -> bool {
         self.since == now
     }
-    /// How many requests are sent from `from` to `to`, both under the rate of now.
+    /// Samples the number of requests sent between `from` and `to` at the current rate.
     pub(super) fn count(&self, arrivals: Arrivals, from: Time, to: Time, draw: &mut Draw) -> u64 {
         match arrivals {
             Arrivals::Constant => self.before(to).saturating_sub(self.before(from)),
             Arrivals::Poisson => draw.poisson(self.mean(from, to)),
         }
     }
-    /// How many are sent on average.
+    /// Returns the expected number of requests sent between `from` and `to`.
     pub(super) fn mean(&self, from: Time, to: Time) -> f64 {
         self.rate.as_f64() * to.since(from).as_secs_f64()
     }
-    /// When the next request after or at `now` is sent; never at a rate of zero. `last` is the number of those sent
-    /// since the rate changed.
+    /// Returns the send time of the next request at or after `now`, or `None` if the rate is zero. `last` is the number
+    /// of requests sent since the rate changed.
     pub(super) fn next(&self, arrivals: Arrivals, now: Time, last: u64, draw: &mut Draw) -> Option<Time> {
         if self.rate == Rate::ZERO {
             return None;

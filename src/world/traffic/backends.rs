@@ -1,4 +1,4 @@
-//! What stands where and who answers: this part's own copy, changed only between two settlings.
+//! The traffic model's own copy of pod and node state. It changes only after requests have been settled up to now.
 
 use crate::base::room::push_short;
 use crate::base::{Id, IdSet, IdVec, Name};
@@ -8,37 +8,37 @@ use crate::world::spec::{FlawSpec, Place};
 use crate::world::tables::network::Host;
 use crate::world::tables::serving::Serving;
 
-/// All pods' processes and all machines.
+/// The state of every pod's process and every node, as the traffic model sees it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backends {
     pub(super) pods: IdVec<PodId, Process>,
     sorts: IdVec<SetId, Sort>,
     machines: IdVec<NodeId, Machine>,
     of_pool: IdVec<PoolId, IdSet<NodeId>>,
-    /// Those of them that have power and a link.
+    /// Nodes that have both power and a network link.
     linked: IdSet<NodeId>,
-    /// Pods that are open, by app, in order of opening.
-    /// Kept only of apps whose pods are clients.
+    /// Each workload's pods in state `Serving::Open`, in the order they opened. Tracked only for workloads whose pods
+    /// act as clients.
     open: IdVec<AppId, Option<Vec<PodId>>>,
-    /// Processors that all hosts share are at work.
+    /// Whether the CPUs shared by all hosts are contended.
     pub(super) works: bool,
-    /// Cluster DNS answers nobody.
+    /// Whether cluster DNS is down.
     pub(super) nameless: bool,
-    /// Some pod answers with errors.
+    /// Whether any ReplicaSet seen so far returns errors.
     pub(super) flawed: bool,
-    /// Some pod takes longer than its app does.
+    /// Whether any ReplicaSet seen so far is slower than its workload's configured latency.
     pub(super) slowed: bool,
-    /// Some pod is, or was, not at full speed.
+    /// Whether any pod has ever been warming up or on a CPU-starved node.
     pub(super) paced: bool,
-    /// All shares are listed, even ones too. For tests: outcomes must be the same.
+    /// Disables the optimization for very large workloads, so that tests can check that it does not change outcomes.
     pub(super) lists: bool,
 }
 
-/// A pod's process. A run has many, and clients may speak of those that are gone: 12 bytes.
+/// The state of a pod's process. Kept to 12 bytes, because entries of deleted pods stay for the whole run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Process {
     pub(super) set: SetId,
-    /// From the top: its pace in two bits, the id of its node.
+    /// Packed field: the `Pace` in the top two bits and the node ID in the rest.
     pace_and_node: u32,
     number: u16,
     pub(super) serving: Serving,
@@ -46,27 +46,27 @@ pub(super) struct Process {
 }
 
 const NODE_BITS: u32 = 30;
-/// Marks no node; there are fewer machines in a run.
+/// Sentinel node ID for an unbound pod. No run has this many nodes.
 const NO_NODE: u32 = (1 << NODE_BITS) - 1;
 
-/// How fast a process answers.
+/// How fast a process serves requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pace {
-    /// Its warm-up is not over.
+    /// Still in its warm-up period, so requests take twice as long.
     Warming = 0,
-    /// On a machine that is slow.
+    /// On a CPU-starved node, so requests take twice as long.
     Slow = 1,
-    /// At full speed.
+    /// Serving at full speed.
     Warm = 2,
 }
 
 impl Process {
-    /// There is none yet.
+    /// Returns the state of a pod whose process has not started.
     fn none(set: SetId) -> Process {
         let pace_and_node = (Pace::Warm as u32) << NODE_BITS | NO_NODE;
         Process { set, pace_and_node, number: 0, serving: Serving::Silent, life: Life::None }
     }
-    /// The node that its pod is bound to.
+    /// Returns the node that the pod is bound to.
     pub(super) fn node(self) -> Option<NodeId> {
         let node = self.pace_and_node & NO_NODE;
         (node != NO_NODE).then_some(NodeId(node))
@@ -75,7 +75,6 @@ impl Process {
         let node = node.map_or(NO_NODE, |node| node.0.min(NO_NODE));
         self.pace_and_node = self.pace_and_node & !NO_NODE | node;
     }
-    /// How fast it answers.
     pub(super) fn pace(self) -> Pace {
         match self.pace_and_node >> NODE_BITS {
             0 => Pace::Warming,
@@ -86,29 +85,30 @@ impl Process {
     pub(super) fn set_pace(&mut self, pace: Pace) {
         self.pace_and_node = self.pace_and_node & NO_NODE | (pace as u32) << NODE_BITS;
     }
-    /// Whether it is at full speed.
+    /// Whether the process serves at full speed.
     pub(super) fn is_warm(self) -> bool {
         self.pace() == Pace::Warm
     }
-    /// Counts processes and their deaths; an event of an earlier one is void.
+    /// Returns the process generation, which increases on every start and exit. Events for older generations are
+    /// ignored.
     pub(super) fn number(self) -> u32 {
         u32::from(self.number)
     }
-    /// A process comes, or dies.
+    /// Increments the process generation, which invalidates the process's pending events.
     pub(super) fn count(&mut self) {
         self.number = self.number.wrapping_add(1);
     }
 }
 
-/// What all pods of a ReplicaSet have in common.
+/// Serving properties shared by all pods of a ReplicaSet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sort {
     pub(super) app: AppId,
-    /// The share of requests that they answer with an error.
+    /// The fraction of requests that the pods answer with an error.
     pub(super) errors: f64,
-    /// How many times as long as others they take.
+    /// Multiplier on the workload's service time; 1 is normal.
     pub(super) slower: u32,
-    /// They never listen.
+    /// Whether the pods' processes never start listening.
     pub(super) deaf: bool,
 }
 
@@ -126,18 +126,18 @@ impl Sort {
     }
 }
 
-/// How far a process has come.
+/// The lifecycle stage of a pod's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Life {
-    /// There is none.
+    /// No process is running.
     None,
-    /// Runs and does not listen yet.
+    /// The process is running but not yet listening.
     Starting,
-    /// Listens.
+    /// The process is listening for connections.
     Running,
-    /// Tells each connection of its close with the next answer.
+    /// The process is draining: the next response on each connection announces that the connection will close.
     Announcing,
-    /// Finishes what it has.
+    /// The process has stopped accepting connections and is finishing in-flight requests.
     Closing,
 }
 
@@ -146,12 +146,12 @@ struct Machine {
     name: Name,
     pool: Option<PoolId>,
     host: Host,
-    /// Pods whose sandboxes stand here.
+    /// Pods that have a sandbox on this node.
     pods: Vec<PodId>,
 }
 
 impl Machine {
-    /// A pod's sandbox is gone; a machine without any takes no room for them.
+    /// Removes a pod whose sandbox is gone, and frees the list's memory once it is empty.
     fn leaves(&mut self, pod: PodId) {
         self.pods.retain(|other| *other != pod);
         if self.pods.is_empty() {
@@ -160,7 +160,7 @@ impl Machine {
     }
 }
 
-/// What a new connection meets.
+/// How a pod responds to a new connection: it accepts, refuses or drops the packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
     Serves,
@@ -179,7 +179,7 @@ impl Backends {
         backends.learn_machines(ctx);
         backends
     }
-    /// Takes in machines that are new; nameless until somebody names them.
+    /// Adds entries for new nodes. They have no name until `name_machine` is called.
     pub(super) fn learn_machines(&mut self, ctx: &Ctx<'_>) {
         while self.machines.len() < ctx.net.len() {
             let node = NodeId::from_index(self.machines.len());
@@ -198,10 +198,10 @@ impl Backends {
     pub(super) fn machine_name(&self, node: NodeId) -> Name {
         self.machines[node].name
     }
-    /// Takes in a pod, and the node it is bound to.
+    /// Adds an entry for the pod if needed, and records the node that it is bound to.
     pub(super) fn learn_pod(&mut self, pod: PodId, ctx: &Ctx<'_>) {
         self.learn_machines(ctx);
-        // Whose address answers is known, and so is its machine.
+        // A pod whose IP address responds is already recorded, and so is its node.
         if self.pods.get(pod).is_some_and(|known| known.serving != Serving::Silent && known.node().is_some()) {
             return;
         }
@@ -227,11 +227,11 @@ impl Backends {
         self.flawed |= self.sorts[set].errors > 0.0;
         self.slowed |= self.sorts[set].slower > 1;
     }
-    /// What a pod has in common with all of its ReplicaSet.
+    /// Returns the serving properties of the pod's ReplicaSet.
     pub(super) fn sort(&self, pod: PodId) -> Sort {
         self.sorts[self.pods[pod].set]
     }
-    /// A pod's app.
+    /// Returns the pod's workload.
     pub(super) fn app(&self, pod: PodId) -> AppId {
         self.sort(pod).app
     }
@@ -249,11 +249,12 @@ impl Backends {
             self.machines[node].leaves(pod);
         }
     }
-    /// The pods of an app that accept and are not on their way out.
+    /// Returns the workload's pods that accept connections and are not shutting down. Empty unless its pods act as
+    /// clients.
     pub(super) fn open_pods(&self, app: AppId) -> &[PodId] {
         self.open[app].as_deref().unwrap_or_default()
     }
-    /// The pods whose sandboxes stand on a machine.
+    /// Returns the pods that have a sandbox on the node.
     pub(super) fn pods_on(&self, node: NodeId) -> &[PodId] {
         &self.machines[node].pods
     }
@@ -264,15 +265,15 @@ impl Backends {
         self.machines[node].host = host;
         self.linked.set(node, host.powered && host.linked);
     }
-    /// The machines of a pool that are on.
+    /// Returns the node pool's powered-on nodes.
     pub(super) fn running(&self, pool: PoolId) -> impl Iterator<Item = NodeId> + '_ {
         self.of_pool.get(pool).into_iter().flat_map(IdSet::iter).filter(move |node| self.runs_in(*node, pool))
     }
-    /// Whether a machine is of a pool.
+    /// Whether the node belongs to the node pool.
     pub(super) fn is_of(&self, node: NodeId, pool: PoolId) -> bool {
         self.machines[node].pool == Some(pool)
     }
-    /// Whether a machine is of a pool, and on.
+    /// Whether the node belongs to the node pool and is powered on.
     pub(super) fn runs_in(&self, node: NodeId, pool: PoolId) -> bool {
         let machine = &self.machines[node];
         machine.pool == Some(pool) && machine.host.powered
@@ -280,8 +281,8 @@ impl Backends {
     fn linked(&self, node: NodeId) -> bool {
         self.linked.contains(node)
     }
-    /// What a connection from or through `via` (or straight from outside) to a pod meets. On one machine, packets
-    /// need no link.
+    /// Returns how the pod responds to a connection from or through node `via` (`None`: directly from outside the
+    /// cluster). Traffic within one node needs no network link.
     #[inline(always)]
     pub(super) fn answer(&self, via: Option<NodeId>, pod: PodId) -> Answer {
         let Some(process) = self.pods.get(pod) else { return Answer::Silent };
@@ -298,7 +299,7 @@ impl Backends {
             Serving::Open | Serving::Leaving => Answer::Serves,
         }
     }
-    /// Whether a node can be entered from outside.
+    /// Whether the node is reachable from outside the cluster.
     pub(super) fn enters(&self, node: NodeId) -> bool {
         self.linked(node)
     }

@@ -1,5 +1,5 @@
-//! What still becomes of requests that a client's pick has brought to a pod: a tier in front of the app fails to pass
-//! some on, and pods of a flawed template answer a share with an error. With Poisson arrivals a split by shares is exact, as the first one is.
+//! Failures after a request has reached the pod that the client connected to: a front tier fails to forward it, or a
+//! pod with a faulty template returns an error. With Poisson arrivals, splitting the count by probability is exact.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::world::ids::{PodId, SetId};
 use crate::world::messages::fact::Loss;
 use crate::world::spec::Spec;
 
-/// The ways to be lost after the pick, as shares of the requests that the picks bring to pods.
+/// Adds the pods' server errors to `lost` and merges duplicates. Values are fractions of the requests that reach a pod.
 fn errors(shares: &[Share], mut lost: Vec<(Peril, f64)>, backends: &Backends) -> Arc<[(Peril, f64)]> {
     let of = |share: &Share| {
         let errors = backends.sort(share.pod).errors;
@@ -32,18 +32,18 @@ fn errors(shares: &[Share], mut lost: Vec<(Peril, f64)>, backends: &Backends) ->
     lost.into()
 }
 
-/// What some pods answer users.
+/// Request metrics for a set of pods.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Served {
-    /// Requests a second.
+    /// Requests per second.
     pub rate: f64,
-    /// The share of them that is an error.
+    /// The fraction of requests answered with an error.
     pub errors: f64,
-    /// 99th percentile of the time of a request, of the slowest pod.
+    /// The p99 latency of the slowest pod.
     pub p99: Span,
 }
 
-/// What the pods of a set answer the users of these groups.
+/// Returns the metrics of the requests that `groups` send to the ReplicaSet's pods, or `None` if there are none.
 pub(super) fn served<'g>(
     groups: impl Iterator<Item = &'g Group>,
     set: SetId,
@@ -66,7 +66,8 @@ pub(super) fn served<'g>(
 }
 
 impl Group {
-    /// Takes over where answered requests go, and what becomes of them there.
+    /// Recomputes how successfully connected requests are distributed over pods, and which fractions of them still
+    /// fail.
     pub(super) fn share_out(&mut self, backends: &Backends) {
         let shares = self.tally.shares();
         let Some(tier) = &self.tier else {
@@ -83,24 +84,24 @@ impl Group {
         self.shares = Shares::Listed(shares.into());
     }
 
-    /// The ways in which a request can be lost, its pick and what comes after it.
+    /// Returns every way in which a request can currently be lost, both when connecting and afterwards.
     pub(super) fn perils(&self) -> Vec<Peril> {
         let mut perils = self.tally.perils();
         perils.extend(self.beyond.iter().map(|(peril, _)| *peril));
         perils
     }
 
-    /// Whether nothing that clients send is answered, but for the rounding of a sum of shares.
+    /// Whether every request that connects still fails afterwards, allowing for rounding error.
     pub(super) fn all_lost_beyond(&self) -> bool {
         self.lost_beyond() > 1.0 - 1e-9
     }
 
-    /// The share of picked requests that is lost all the same.
+    /// Returns the fraction of requests that connect successfully but still fail.
     pub(super) fn lost_beyond(&self) -> f64 {
         self.beyond.iter().map(|(_, share)| share).sum::<f64>().min(1.0)
     }
 
-    /// Splits picked requests over the ways to be lost after the pick.
+    /// Samples how many successfully connected requests fail for each cause. Returns `(cause, count, expected count)`.
     #[inline]
     pub(super) fn split_beyond(&self, (count, mean): (u64, f64), draw: &mut Draw) -> Vec<(Peril, u64, f64)> {
         if self.beyond.is_empty() {
@@ -117,7 +118,7 @@ impl Group {
         split.collect()
     }
 
-    /// The pod at the end of one picked request's way, or how it is lost on it.
+    /// Samples the final pod of a request that connected to `picked`, or the way in which the request fails.
     pub(super) fn end_of(&self, picked: PodId, backends: &Backends, draw: &mut Draw) -> Result<PodId, Peril> {
         let pod = match &self.tier {
             None => picked,
@@ -129,7 +130,7 @@ impl Group {
         Group::error_at(pod, backends, draw).map_or(Ok(pod), Err)
     }
 
-    /// What one request meets at its pod.
+    /// Samples whether the pod answers one request with a server error.
     fn error_at(pod: PodId, backends: &Backends, draw: &mut Draw) -> Option<Peril> {
         let errors = backends.sort(pod).errors;
         (errors > 0.0 && draw.unit() < errors).then_some((Some(pod), Loss::ServerError))

@@ -1,9 +1,8 @@
-//! How many of a client's connections a request finds in use: the law that a pool without limit follows.
+//! The distribution of the number of busy connections that a request finds in an unbounded connection pool.
 //!
-//! Every request in service holds one connection, so the number in use is that of an infinite-server queue. With
-//! Poisson arrivals it has a Poisson law, whatever the law of the service time (M/G/infinity). With equal gaps it is
-//! a sum of independent trials: is the request before still in service, the one before that, and so on; where the
-//! group has several clients, each trial also asks whether that request was this client's.
+//! Every request in service holds one connection, so this is an infinite-server queue. With Poisson arrivals, the
+//! number is Poisson-distributed for any service time distribution (M/G/infinity). With evenly spaced arrivals, it is a
+//! sum of independent Bernoulli trials, one per earlier request: is it still in service, and did this client send it?
 
 use super::service_time::ServiceTime;
 use crate::base::{Rate, Span};
@@ -11,24 +10,24 @@ use crate::world::spec::Arrivals;
 
 /// An idle connection is closed after this long: Go net/http, `DefaultTransport`, `IdleConnTimeout`.
 const IDLE_TIMEOUT: Span = Span::secs(90);
-/// Above this mean the law is held as a normal one.
+/// At or above this mean number of busy connections, a normal approximation replaces the table.
 const TABLE_BELOW: f64 = 64.0;
-/// Earlier requests that are asked one by one.
+/// Maximum number of earlier requests modeled as Bernoulli trials. Beyond it, the Poisson distribution is used.
 const TRIALS_MAX: usize = 4096;
-/// A probability below this is none.
+/// Probabilities below this are treated as zero.
 const NEVER: f64 = 1e-12;
 
-/// The law of the number of connections in use that a request finds, its own not counted.
+/// The distribution of the number of busy connections that a new request finds, excluding its own.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Busy {
     tails: Tails,
-    /// Requests of a client within the time after which an idle connection is closed.
+    /// Expected number of requests that one client sends within `IDLE_TIMEOUT`.
     within_idle: f64,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 enum Tails {
-    /// P(N >= c) for c = 0, 1, ..., and the sums of those before c.
+    /// `tails[c]` is the probability of at least `c` busy connections; `sums[c]` is the sum of `tails[..c]`.
     Table {
         tails: Vec<f64>,
         sums: Vec<f64>,
@@ -40,7 +39,8 @@ enum Tails {
 }
 
 impl Busy {
-    /// The law for one of a group's clients. A connection is held for the service and the `delay` of the network.
+    /// Builds the distribution for one of `clients` clients. A request holds its connection for the service time plus
+    /// the network `delay`.
     pub(super) fn new(arrivals: Arrivals, rate: Rate, clients: usize, time: ServiceTime, delay: Span) -> Busy {
         let share = 1.0 / clients.max(1) as f64;
         let per_second = rate.as_f64();
@@ -61,7 +61,7 @@ impl Busy {
         };
         Busy { tails, within_idle }
     }
-    /// The share of requests that find at least `open` connections in use, and so none idle among `open`.
+    /// Returns the fraction of requests that must open a new connection because all `open` ones are busy.
     pub(super) fn opens(&self, open: u64) -> f64 {
         let share = match &self.tails {
             Tails::Table { tails, .. } => tails.get(open as usize).copied().unwrap_or_default(),
@@ -69,11 +69,11 @@ impl Busy {
         };
         if share < NEVER { 0.0 } else { share }
     }
-    /// The share of requests that the `first` most recently used of sufficiently many connections carry.
+    /// Returns the fraction of requests carried by the `first` most recently used connections of a large enough pool.
     ///
-    /// Place k in the order of use is taken by requests that find k - 1 in use or more, and the connections in use
-    /// change places with each other: each of them carries the same. Close to the overflow of an ordered search
-    /// (Erlang's loss formula): 0.50, 0.32, 0.13, 0.04 for 0.50, 0.30, 0.14, 0.05 at one in use on average.
+    /// Position k in most-recently-used order is needed by requests that find at least k - 1 connections busy. Busy
+    /// connections swap positions, so they share the load equally. The result is close to Erlang's loss formula for an
+    /// ordered search: with one busy connection on average, 0.50, 0.32, 0.13, 0.04 against 0.50, 0.30, 0.14, 0.05.
     pub(super) fn carried(&self, first: u64) -> f64 {
         match &self.tails {
             Tails::Table { sums, .. } => {
@@ -89,8 +89,8 @@ impl Busy {
             }
         }
     }
-    /// How many connections are open in steady state: as many as were in use at once within the time after which an
-    /// idle one is closed. `luck` is in [0, 1).
+    /// Samples the steady-state pool size, which is the peak number of busy connections within the idle timeout. `luck`
+    /// is a uniform sample in [0, 1).
     pub(super) fn in_steady_state(&self, luck: f64) -> u64 {
         let (mut low, mut high) = (1, self.most());
         while low < high {
@@ -99,11 +99,11 @@ impl Busy {
         }
         low
     }
-    /// The probability that no more than `open` connections were in use at once within that time.
+    /// Returns the probability that at most `open` connections were busy at once within the idle timeout.
     pub(super) fn keeps(&self, open: u64) -> f64 {
         libm::exp(-self.within_idle * self.opens(open))
     }
-    /// Which part of that time so many requests take.
+    /// Returns the time that a client takes to send `requests` requests, as a fraction of the idle timeout.
     pub(super) fn of_idle_time(&self, requests: f64) -> f64 {
         if self.within_idle > 0.0 { requests / self.within_idle } else { 1.0 }
     }
@@ -115,7 +115,8 @@ impl Busy {
     }
 }
 
-/// The probabilities that each earlier request is this client's and still in service; none if there are too many.
+/// Returns, for each earlier request, the probability that this client sent it and it is still in service. Returns
+/// `None` if there are more than `TRIALS_MAX`.
 fn trials(gap: Span, share: f64, time: ServiceTime, delay: Span) -> Option<Vec<f64>> {
     let reach = (time.longest() + delay).as_nanos();
     let last = reach.checked_div(gap.as_nanos())?;
@@ -127,7 +128,7 @@ fn trials(gap: Span, share: f64, time: ServiceTime, delay: Span) -> Option<Vec<f
     Some((1..=last).map(held).collect())
 }
 
-/// The law of the number of trials that succeed.
+/// Returns the probability mass function of the number of successes in independent trials with these probabilities.
 fn of_trials(trials: &[f64]) -> Vec<f64> {
     let mut masses = vec![1.0];
     for p in trials.iter().filter(|p| **p > 0.0) {
@@ -173,7 +174,7 @@ fn table(masses: &[f64]) -> Tails {
     Tails::Table { tails, sums }
 }
 
-/// P(X > x) of a normal law.
+/// Returns P(X > x) for a normal distribution.
 fn beyond(x: f64, mean: f64, deviation: f64) -> f64 {
     if deviation <= 0.0 {
         return f64::from(u8::from(mean > x));
@@ -209,7 +210,7 @@ mod tests {
     fn independent_arrivals_find_a_poisson_number_in_use_and_load_connections_as_an_ordered_search_does() {
         let law = busy(Arrivals::Poisson, 1_000, 1, Dist::Exponential { base: Span::ZERO, mean: Span::micros(900) });
         assert!((law.opens(1) - (1.0 - libm::exp(-1.0))).abs() < 1e-9);
-        // Erlang's loss formula at 1: 1, 1/2, 1/5, 1/16.
+        // Erlang's loss formula at a load of 1 erlang gives 1, 1/2, 1/5, 1/16.
         for (first, overflow) in [(1, 0.5), (2, 0.2), (3, 0.0625)] {
             assert!((1.0 - law.carried(first) - overflow).abs() < 0.025, "{first}: {}", law.carried(first));
         }

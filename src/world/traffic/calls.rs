@@ -1,4 +1,4 @@
-//! Requests held one by one: where they queue, where retries have a budget, and as the oracle of the counts.
+//! Simulates requests individually. Used for queues and retry budgets, and as the reference for per-interval counts.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -22,16 +22,16 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::Connections;
 use crate::world::tables::targets::Target;
 
-/// A group's requests that are under way or wait for their retry.
+/// A client group's individually simulated requests that are in flight or waiting for a retry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Calls {
     all: Vec<Slab>,
     free: Vec<u32>,
-    /// Requests ever sent; keys their draws.
+    /// Total requests sent. Keys their random samples.
     sent: u64,
     /// Requests sent since the rate changed.
     since_turn: u64,
-    /// Retries ever made.
+    /// Total retries made, for the retry budget.
     retried: u64,
     alarm: Timer,
     armed: bool,
@@ -43,7 +43,7 @@ struct Slab {
     call: Option<Call>,
 }
 
-/// One request.
+/// One individually simulated request.
 #[derive(Clone, Copy, Debug)]
 struct Call {
     number: u64,
@@ -51,45 +51,45 @@ struct Call {
     begun: Time,
     tries: u32,
     state: State,
-    /// The pod of the tier in front that it passes.
+    /// The front-tier pod (such as an ingress controller) that the request passes through.
     front: Option<PodId>,
-    /// The node whose rules chose for it.
+    /// The node whose kube-proxy rules selected the pod.
     via: Option<NodeId>,
-    /// The connection that it holds, which goes back to a pool without limit.
+    /// The connection that the request holds and returns when it completes. Set only for unbounded pools.
     path: Option<Path>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    /// A pod works on it.
+    /// The pod is processing the request.
     Served(PodId),
-    /// It waits in a pod's queue.
+    /// The request is waiting in the pod's queue.
     Queued(PodId),
-    /// It waits for its connection to open, which it will not do, or for one that comes free.
+    /// The request's new connection is black-holed. It waits until another connection becomes idle or it times out.
     Opening(Option<PodId>),
-    /// It waits for its retry.
+    /// The last attempt failed, and the request is waiting for its retry.
     Failed,
 }
 
 impl Call {
-    /// Whether a load balancer has sent it to this target, and it is under way.
+    /// Whether the request is in flight through this load balancer target.
     fn comes_by(&self, target: Target) -> bool {
         let (State::Served(pod) | State::Queued(pod)) = self.state else { return false };
         Path { via: self.via, pod: self.front.unwrap_or(pod) }.is_by(target)
     }
 }
 
-/// A call by name: which group's, where, and which use of that place.
+/// Identifies a request by client group, slab index and slab generation.
 pub(super) type CallId = (GroupId, u32, u32);
 
-/// A pod that works on a limited number of requests at a time.
+/// The busy-worker count and request queue of a pod with a concurrency limit.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Desk {
     pub(super) busy: u32,
     queue: VecDeque<CallId>,
 }
 
-/// The desks of all pods with a limit.
+/// The request queues of all pods with a concurrency limit.
 pub(super) type Desks = BTreeMap<PodId, Desk>;
 
 impl Calls {
@@ -119,7 +119,7 @@ impl Calls {
         found.iter().for_each(|(place, _)| self.remove(*place));
         found.into_iter().map(|(_, call)| call).collect()
     }
-    /// Whether a pod has one of them.
+    /// Whether any request is in flight to or through the pod.
     pub(super) fn any_at(&self, pod: PodId) -> bool {
         let at = |call: &Call| match call.state {
             State::Served(on) | State::Queued(on) | State::Opening(Some(on)) if on == pod => true,
@@ -128,12 +128,12 @@ impl Calls {
         };
         self.all.iter().any(|slab| slab.call.as_ref().is_some_and(at))
     }
-    /// Whether some request of a client holds a connection.
+    /// Whether any of the client's requests holds a pooled connection.
     fn holds(&self, seat: Seat) -> bool {
         let holds = |call: &Call| call.seat == seat && call.path.is_some() && call.state != State::Failed;
         self.all.iter().any(|slab| slab.call.as_ref().is_some_and(holds))
     }
-    /// The oldest of a client's requests that waits for its connection to open.
+    /// Removes and returns the client's oldest request that is waiting for a connection.
     fn take_opening(&mut self, seat: Seat) -> Option<Call> {
         let opening = |slab: &Slab| slab.call.filter(|it| it.seat == seat && matches!(it.state, State::Opening(_)));
         let found = self.all.iter().enumerate().filter_map(|(place, slab)| Some((opening(slab)?, place as u32)));
@@ -141,20 +141,20 @@ impl Calls {
         self.remove(place);
         Some(call)
     }
-    /// Forgets a client's calls; their number.
+    /// Drops all of the client's requests and returns how many there were.
     pub(super) fn abandon(&mut self, seat: Seat) -> u64 {
         self.take_where(|call| call.seat == seat).len() as u64
     }
 }
 
 impl Group {
-    /// Sees to it that requests come, if they are held one by one.
+    /// Schedules the next arrival if the group's requests are simulated individually and none is scheduled.
     pub(super) fn start_calls(&mut self, ctx: &mut Ctx<'_>) {
         if self.manner == Manner::Calls && !self.calls.armed {
             self.next_call(ctx);
         }
     }
-    /// The rate has changed.
+    /// Reschedules the next arrival after the request rate has changed.
     pub(super) fn turn_calls(&mut self, ctx: &mut Ctx<'_>) {
         if self.manner == Manner::Calls {
             self.calls.since_turn = 0;
@@ -172,7 +172,7 @@ impl Group {
         }
     }
 
-    /// A request is sent.
+    /// Sends one request and schedules the next arrival.
     pub(super) fn arrive(
         &mut self,
         generation: crate::engine::Generation,
@@ -195,7 +195,7 @@ impl Group {
         self.attempt(number, ctx.spec.groups[self.id].retries, (backends, desks), ledger, ctx);
     }
 
-    /// One try of a request that is counted as in flight.
+    /// Makes one attempt at a request that is already counted as in flight. `tries` is the number of retries left.
     fn attempt(
         &mut self,
         number: u64,
@@ -213,11 +213,11 @@ impl Group {
         let client = &mut self.clients[place];
         let picks = client.picks_between(ctx.now, ctx.now + SAMPLING, backends).into_owned();
         let seat = client.seat;
-        // Connections of other manners are not held by calls: no need to look through all of them.
+        // Only requests from unbounded pools hold a connection, so skip the scan for other connection modes.
         let last_used = ctx.spec.groups[self.id].connections == Connections::LastUsed;
         let holds = last_used && self.calls.holds(seat);
         let (got, chance) = client.pool.take_one(&picks, backends, (idempotent, holds), &mut draw);
-        // Who was led into a hole by an entry leaves no other: its port has one already.
+        // An attempt misrouted by a stale conntrack entry adds no new entry: its source port already has one.
         let is_hole = |pod: PodId| client.holes.iter().any(|(hole, _)| *hole == pod);
         if let (Got::Lost((Some(pod), Loss::BlackHole)) | Got::Waits((Some(pod), _)), Some(_)) = (got, seat.node())
             && is_hole(pod)
@@ -246,7 +246,7 @@ impl Group {
         }
     }
 
-    /// Connections that each client opens a second, but for kept-alive ones, which are few.
+    /// Returns the new connections per second per client. Keep-alive connections are rare enough to count as zero.
     fn connects(&self, ctx: &Ctx<'_>) -> f64 {
         match ctx.spec.groups[self.id].connections {
             Connections::New => self.clock.rate.as_f64() / self.clients.len() as f64,
@@ -294,7 +294,7 @@ impl Group {
         let process = &backends.pods[pod];
         lasting * (u64::from(backends.sort(pod).slower) * if process.is_warm() { 1 } else { 2 })
     }
-    /// A pod begins to work on a call; false if nobody waits for it any more.
+    /// Starts processing a request on the pod. Returns `false` if the client is no longer waiting for it.
     pub(super) fn work(
         &mut self,
         pod: PodId,
@@ -315,7 +315,8 @@ impl Group {
         }
         if in_time {
             let answered = TrafficEvent::Answered { group: self.id, call: place, generation };
-            // Whatever is done in time counts as answered, the way back included.
+            // A request that the pod finishes in time counts as answered, even if the return trip would exceed the
+            // timeout.
             let back = ctx.now + answered_in + Group::delay(ctx);
             ctx.at(back.min(gives_up_at - Span::nanos(1)), Event::Traffic(answered));
         }
@@ -324,7 +325,7 @@ impl Group {
         true
     }
 
-    /// A call is answered, and its connection is free.
+    /// Completes a request. Its connection returns to the pool or goes to a request that is waiting for one.
     pub(super) fn answered(
         &mut self,
         place: u32,
@@ -353,13 +354,14 @@ impl Group {
         }
         self.count(client, backends, ctx);
     }
-    /// A call's time is over: it has queued for too long, or is slow by itself.
+    /// Handles a client timeout: the request queued too long, never got a connection, or was processed too slowly.
     pub(super) fn gives_up(&mut self, place: u32, generation: u32, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let Some(call) = self.calls.get(place, generation) else { return };
         self.calls.remove(place);
         match call.state {
             State::Queued(pod) => {
-                // Which queues grow too long is the rate's doing; exposure to it is what was lived through.
+                // Overload depends on the request rate, so the time at risk is the time that this request actually
+                // waited.
                 self.exposure.add(call.begun, ctx.now);
                 let (group, lasting) = (self.id, ctx.now.since(call.begun));
                 ctx.note(Fact::Exposed { group, pod: Some(pod), loss: Loss::Overload, lasting });
@@ -380,7 +382,7 @@ impl Group {
             }
         }
     }
-    /// A call is tried again.
+    /// Retries a request whose last attempt failed.
     pub(super) fn retry(
         &mut self,
         place: u32,
@@ -397,13 +399,13 @@ impl Group {
         self.attempt(call.number, call.tries, (backends, desks), ledger, ctx);
     }
 
-    /// A try has failed: it is made again later, or the request is lost.
+    /// Handles a failed attempt: schedules a retry if one is allowed, and otherwise counts the request as lost.
     fn call_fails(&mut self, peril: Peril, call: Call, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let spec = &ctx.spec.groups[self.id];
         let (pod, loss) = peril;
         if call.tries > 0 && within(spec.retry_budget, self.calls.retried, self.calls.sent) {
             self.calls.retried += 1;
-            // Who has queued for the whole time-out knows already.
+            // A request that timed out in the queue has already waited for the timeout.
             let known = if loss == Loss::Overload { Span::ZERO } else { notice_after(loss, spec.timeout) };
             let wait = known + spec.retry_backoff;
             let again = Call { tries: call.tries - 1, state: State::Failed, ..call };
@@ -419,7 +421,8 @@ impl Group {
         ctx.note(Fact::RequestsLost { group: self.id, pod, loss, count: 1, since: call.begun });
     }
 
-    /// A blow by a pod meets the calls that it has. What it costs on average is what it costs.
+    /// Applies a pod's shutdown or failure to its individually simulated requests. Actual losses also count as expected
+    /// losses.
     pub(super) fn strike_calls(&mut self, pod: PodId, blow: Blow, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let spec = &ctx.spec.groups[self.id];
         let (delay, now, tier) = (Group::delay(ctx), ctx.now, self.tier.clone());
@@ -439,7 +442,7 @@ impl Group {
         let hit = hit.into_iter().map(|call| (fate_of(&call), call)).collect();
         self.befall_calls(Some(pod), hit, ledger, ctx);
     }
-    /// The same at a load balancer's target, for the calls that came by it.
+    /// Applies a load balancer target's failure to the individually simulated requests that went through it.
     pub(super) fn strike_calls_by(&mut self, target: Target, blow: Blow, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let spec = &ctx.spec.groups[self.id];
         let (delay, now) = (Group::delay(ctx), ctx.now);
@@ -470,7 +473,7 @@ impl Group {
             }
         }
     }
-    /// A client's calls get no answer any more.
+    /// Fails the in-flight requests of clients on a node that has lost its network link.
     pub(super) fn silence_calls(&mut self, node: NodeId, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         for call in self.calls.take_where(|call| call.seat.node() == Some(node) && call.state != State::Failed) {
             if call.tries == 0 {
@@ -479,16 +482,16 @@ impl Group {
             self.call_fails((None, Loss::BlackHole), call, ledger, ctx);
         }
     }
-    /// The next call in a pod's queue.
+    /// Pops the next request from the pod's queue.
     pub(super) fn next_in_queue(desks: &mut Desks, pod: PodId) -> Option<CallId> {
         desks.get_mut(&pod)?.queue.pop_front()
     }
 }
 
-/// Over which stale entries are averaged for one request.
+/// Window over which stale conntrack entries are averaged for a single request.
 const SAMPLING: Span = Span::millis(10);
 
-/// Whether one more retry keeps within a share of the requests.
+/// Whether the retry budget, a fraction of the requests sent, allows one more retry.
 fn within(budget: Option<Ratio>, retried: u64, sent: u64) -> bool {
     budget.is_none_or(|share| u128::from(retried + 1) * 1_000_000 <= u128::from(sent) * u128::from(share.ppm()))
 }

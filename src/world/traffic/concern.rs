@@ -1,4 +1,4 @@
-//! Which changes matter to a group: for the others its intervals go on.
+//! Decides which cluster changes affect a client group. Other changes do not end the group's current interval.
 
 use super::backends::Backends;
 use super::crowd::{Shares, Stays};
@@ -10,19 +10,19 @@ use crate::world::messages::effects::Ctx;
 use crate::world::spec::Place;
 
 impl Group {
-    /// Whether a change of this pod matters to it.
+    /// Whether the group has recently sent requests to the pod or can send some now.
     pub(super) fn sees(&self, pod: PodId) -> bool {
         let stays = self.stays_of(pod);
         self.past.iter().any(|past| self.went_to(past, pod, &stays)) || self.leads_to(pod)
     }
-    /// Whether all that its clients meet follows from the pods that their own nodes' rules name, and no request changes that.
-    /// While those stay as they are, a new look at the cluster finds what the last one found.
+    /// Whether the group's outcomes depend only on the endpoints in its clients' node rules, and not on earlier
+    /// requests. If so, a refresh can be skipped while those endpoints are unchanged.
     pub(super) fn is_at_rest(&self, ctx: &Ctx<'_>) -> bool {
         let is_plain = self.tier.is_none() && self.manner == Manner::Counts && self.crowds.is_empty();
         let on_nodes = matches!(ctx.spec.groups[self.id].place, Place::Pool(_));
         is_plain && on_nodes && self.tally.is_at_rest() && self.settled > Time::ZERO && !self.has_moved
     }
-    /// Whether a request that is sent now can come to this pod.
+    /// Whether a request sent now can reach the pod.
     pub(super) fn leads_to(&self, pod: PodId) -> bool {
         if !self.crowds.is_empty() {
             return self.part_now(pod) > 0.0;
@@ -34,7 +34,8 @@ impl Group {
         }) || self.tier.as_ref().is_some_and(|tier| tier.names(pod))
             || self.calls.any_at(pod)
     }
-    /// Whether some requests passed a pod. Without a tier and targets shares stand in the order of their pods.
+    /// Whether any request of a past interval went to or through the pod. Shares are sorted by pod unless there is a
+    /// front tier or a load balancer target.
     fn went_to(&self, past: &Past, pod: PodId, stays: &Stays) -> bool {
         match &past.shares {
             Shares::Listed(shares) => {
@@ -46,7 +47,7 @@ impl Group {
             Shares::Even(_) => past.part_at(pod, stays) > 0.0,
         }
     }
-    /// Whether what a machine with these pods loses or gains can matter to it.
+    /// Whether a power or network change on a node that runs `pods` can affect the group.
     pub(super) fn minds_host(&self, node: NodeId, pods: &[PodId], backends: &Backends, ctx: &Ctx<'_>) -> bool {
         let place = match ctx.spec.groups[self.id].place {
             Place::Outside => true,

@@ -1,7 +1,7 @@
-//! A client's kept-alive connections, as counts.
+//! A client's pool of keep-alive connections, stored as counts.
 //!
-//! A pool has as many slots as connections in steady state, and each request takes one of them at random. A slot
-//! whose connection is gone opens a new one at its next request; until that works, each of its requests is a try.
+//! A pool has one slot per steady-state connection, and each request takes a random slot. A slot that has lost its
+//! connection tries to reconnect on each request until it succeeds.
 
 use std::sync::Arc;
 
@@ -14,49 +14,49 @@ use crate::engine::Draw;
 use crate::world::ids::PodId;
 use crate::world::messages::fact::Loss;
 
-/// A client's connections. For streams, each is one, and there are no free slots.
+/// One client's connection pool. For streaming clients, each connection is one stream and no slot is empty.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pool {
-    /// Slots.
+    /// Number of connection slots.
     pub(super) size: u64,
-    /// Connections, of one path and one kind in each entry.
+    /// Open connections, grouped by path and by whether they are orphaned.
     pub(super) open: Vec<Open>,
-    /// Without a limit: what requests find in use. Its connections stand in the order of their last use.
+    /// For an unbounded pool, the distribution of busy connections. `open` is then ordered most recently used first.
     pub(super) busy: Option<Arc<Busy>>,
 }
 
-/// Connections of one path.
+/// A number of open connections that share one path to a pod.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Open {
     pub(super) path: Path,
     pub(super) count: u64,
-    /// The other end has died without a word.
+    /// Whether the server process has died without the client being notified.
     pub(super) orphan: bool,
 }
 
-/// What the next request on a connection meets.
+/// The outcome of the next request on an open connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Slot {
-    /// An answer.
+    /// The request gets a response.
     Live,
-    /// An answer that announces the close.
+    /// The request gets a response that announces that the connection will close.
     Told,
-    /// Silence; then the client closes it.
+    /// The request gets no response, and the client closes the connection.
     Dead,
-    /// A reset: the other end does not know the connection.
+    /// The connection is reset, because the server no longer knows it.
     Broken,
 }
 
-/// What became of requests on slots out of order.
+/// The outcome of requests that used empty or unhealthy pool slots.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Used {
-    /// Lost ones: how, how many, how many on average.
+    /// Lost requests as `(cause, count, expected count)`.
     pub(super) lost: Vec<(Peril, u64, f64)>,
-    /// New connections tried, on average.
+    /// Expected number of connection attempts.
     pub(super) tries: f64,
 }
 
-/// Tries to open connections: how many, and on average.
+/// Connection attempts: how many did and did not fill a pool slot, and the expected total.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Tries {
     pub(super) filled: u64,
@@ -80,11 +80,11 @@ impl Pool {
     pub(super) fn new(size: u64) -> Pool {
         Pool { size, open: Vec::new(), busy: None }
     }
-    /// Slots without a connection.
+    /// Returns the number of slots without a connection.
     pub(super) fn empty(&self) -> u64 {
         self.size.saturating_sub(self.open.iter().map(|open| open.count).sum())
     }
-    /// The share of requests that open a connection.
+    /// Returns the fraction of requests that open a new connection.
     pub(super) fn picked(&self) -> f64 {
         match &self.busy {
             Some(busy) => 1.0 - busy.carried(self.open.iter().map(|open| open.count).sum()),
@@ -92,18 +92,18 @@ impl Pool {
             None => 1.0,
         }
     }
-    /// The share of requests that connections of each kind carry.
+    /// Returns each group of open connections with the fraction of requests that it carries.
     pub(super) fn parts(&self) -> impl Iterator<Item = (&Open, f64)> {
         let in_slots = if self.busy.is_none() { &self.open[..] } else { &[] };
         let in_slots = in_slots.iter().map(|open| (open, open.count as f64 / self.size as f64));
         in_slots.chain(self.busy.iter().flat_map(|busy| self.carried(busy)))
     }
-    /// Connections to a pod whose other end lives, with the share of requests that each of them carries.
+    /// Returns the non-orphaned connections to the pod as `(count, fraction of requests per connection)`.
     pub(super) fn held(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> {
         let parts = self.parts().filter(move |(open, _)| open.path.pod == pod && !open.orphan);
         parts.map(|(open, part)| (open.count, part / open.count as f64))
     }
-    /// Adds connections.
+    /// Adds `count` open connections on `path`.
     pub(super) fn add(&mut self, path: Path, count: u64) {
         if count == 0 {
             return;
@@ -113,18 +113,18 @@ impl Pool {
             None => self.open.push(Open { path, count, orphan: false }),
         }
     }
-    /// Connections to a pod whose other end lives.
+    /// Returns the number of non-orphaned connections to the pod.
     pub(super) fn to(&self, pod: PodId) -> u64 {
         self.open.iter().filter(|open| open.path.pod == pod && !open.orphan).map(|open| open.count).sum()
     }
-    /// Closes the connections to a pod that can be told so; the others are orphans from now on.
+    /// Closes the connections to the pod. Those on which the client cannot be notified remain as orphans.
     pub(super) fn close(&mut self, pod: PodId, backends: &Backends) {
         for open in self.open.iter_mut().filter(|open| open.path.pod == pod) {
             open.orphan = true;
         }
         self.open.retain(|o| o.path.pod != pod || backends.answer(o.path.via, pod) == Answer::Silent);
     }
-    /// Whether every request finds a living connection that stays.
+    /// Whether every request finds a healthy connection that stays open, so that requests cannot change the pool.
     pub(super) fn is_plain(&self, backends: &Backends) -> bool {
         let complete = match &self.busy {
             Some(busy) => busy.opens(self.open.iter().map(|open| open.count).sum()) <= 0.0,
@@ -132,15 +132,15 @@ impl Pool {
         };
         complete && self.open.iter().all(|open| open.slot(backends) == Slot::Live)
     }
-    /// Whether some connection will fail its next request.
+    /// Whether any connection will fail its next request.
     pub(super) fn has_broken(&self, backends: &Backends) -> bool {
         self.open.iter().any(|open| matches!(open.slot(backends), Slot::Dead | Slot::Broken))
     }
-    /// Whether some request still finds an answer on a connection.
+    /// Whether any connection will still answer its next request.
     pub(super) fn has_live(&self, backends: &Backends) -> bool {
         self.open.iter().any(|open| matches!(open.slot(backends), Slot::Live | Slot::Told))
     }
-    /// Fills all empty slots at once: connections that stood before the run.
+    /// Opens all missing connections at once, as for connections that existed before the run.
     pub(super) fn stand(&mut self, picks: &Picks, backends: &Backends, draw: &mut Draw) {
         match &self.busy {
             Some(busy) if self.open.is_empty() => {
@@ -152,7 +152,7 @@ impl Pool {
         }
     }
 
-    /// `sent` requests (`mean` on average) take slots.
+    /// Sends `sent` requests (expected value `mean`) through the pool, updates its connections and returns the losses.
     pub(super) fn take(
         &mut self,
         (sent, mean): (u64, f64),
@@ -198,7 +198,8 @@ impl Pool {
         used
     }
 
-    /// One request: what it meets, and how likely it was to be lost. `holds`: others of the client's are under way.
+    /// Sends one request and returns its outcome and its probability of being lost. `holds` says whether other requests
+    /// of the client hold connections.
     pub(super) fn take_one(
         &mut self,
         picks: &Picks,
@@ -265,7 +266,8 @@ impl Pool {
         self.open.iter().map(of).sum::<f64>() + fails * self.empty() as f64 / self.size as f64
     }
 
-    /// The first of a slot's requests; the number of those that need a new connection afterwards.
+    /// Applies the first of `requests` to an unhealthy slot and closes its connection. Returns how many requests then
+    /// need a new connection.
     fn first(&mut self, place: usize, requests: u64, idempotent: bool, backends: &Backends, used: &mut Used) -> u64 {
         if requests == 0 {
             return 0;
@@ -287,7 +289,7 @@ impl Pool {
         }
     }
 
-    /// New connections on `filled` slots.
+    /// Opens `filled` new connections, distributed randomly according to `picks`.
     pub(super) fn fill(&mut self, filled: u64, picks: &Picks, backends: &Backends, draw: &mut Draw) {
         let mut left = filled;
         let mut share = picks.keeping(backends);
@@ -297,7 +299,7 @@ impl Pool {
             left -= count;
             self.add(*path, count);
         }
-        // What rounding of the shares left over.
+        // Assign any remainder from rounding to the last path.
         if let Some((path, _)) = picks.good.iter().rev().find(|(path, _)| !backends.is_announcing(path.pod)) {
             self.add(*path, left);
         }
@@ -305,7 +307,7 @@ impl Pool {
 }
 
 impl Tries {
-    /// `requests` on one empty slot, in turn, until one leaves a connection in it.
+    /// Sends `requests` on one empty slot, one after another, until one opens a connection (probability `fills` each).
     fn run(&mut self, requests: u64, fills: f64, draw: &mut Draw) {
         if requests == 0 {
             return;
@@ -322,7 +324,7 @@ impl Tries {
     }
 }
 
-/// Adds the means of what `count` slots lose, each used `per_slot` times on average.
+/// Adds the expected losses and connection attempts of `count` slots that each get `per_slot` requests on average.
 fn expect(
     slot: Option<(Slot, PodId)>,
     count: f64,
@@ -355,7 +357,8 @@ fn expect(
     }
 }
 
-/// Splits tries that left no connection over the ways to fail; the rest was answered by a pod that keeps none.
+/// Distributes the attempts that left no open connection over the failure causes. The remainder were answered by a
+/// draining pod.
 pub(super) fn spread(tries: &Tries, picks: &Picks, share: f64, draw: &mut Draw, used: &mut Used) {
     let (mut left, mut share) = (tries.not_filled, share);
     for (peril, part) in &picks.bad {

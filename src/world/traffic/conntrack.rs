@@ -1,62 +1,64 @@
-//! Stale connection tracking: what a black hole leaves on the client's node.
+//! Stale conntrack entries that black-holed connection attempts leave on the client's node.
 //!
-//! A SYN into a black hole leaves an entry with the dead pod's address, and kube-proxy does not flush TCP entries. A
-//! later attempt from the same source port meets the entry and goes to the dead pod, right rules or not. Ports are taken
-//! in turn, so nobody meets an entry before the client has gone round all of them once, and then for as long as the
-//! hole lasted, round by round. Held in expectation: attempts a second over the times in which they were made.
+//! An unanswered SYN leaves an entry with the dead pod's address, and kube-proxy does not flush TCP entries. A later
+//! attempt from the same source port matches the entry and goes to the dead pod, even if the rules are now correct.
+//! Source ports are used in sequence, so an entry is hit only after the client has cycled through all ports. In each
+//! cycle, hits last as long as the black hole did. Entries are tracked as expected values: attempt rates over time
+//! ranges.
 
 use std::sync::Arc;
 
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 
-/// Life of an entry whose SYN has no answer: `nf_conntrack_tcp_timeout_syn_sent`, Linux.
+/// Lifetime of a conntrack entry for an unanswered SYN: `nf_conntrack_tcp_timeout_syn_sent`, Linux.
 pub(super) const SYN_SENT: Span = Span::secs(120);
-/// Source ports that an outgoing connect chooses among: half of `ip_local_port_range` 32768 to 60999, Linux.
+/// Number of source ports available to an outgoing connection: half of `ip_local_port_range` 32768 to 60999, Linux.
 const PORTS: f64 = 14_116.0;
-/// Of these ports every 1st to 8th is taken, at random: the next search begins 2 to 16 ports further on. Source:
-/// `net/ipv4/inet_hashtables.c`, `__inet_hash_connect`, Linux 5.18.
+/// Mean step through the usable source ports. The kernel starts each search 2 to 16 port numbers further on, which is 1
+/// to 8 usable ports. Source: `net/ipv4/inet_hashtables.c`, `__inet_hash_connect`, Linux 5.18.
 const STEP: f64 = 4.5;
-/// Seconds; shorter rounds are taken as continuous: the same entries are met, spread over an entry's life. Each round
-/// that is told apart costs two settlings, so a hole costs at most 32 of them at any rate.
+/// Source port cycles shorter than this many seconds are treated as continuous: the same hits are spread over an
+/// entry's lifetime. Each distinct cycle adds two intervals, so a black hole adds at most 32 at any request rate.
 const SHORT_ROUND: f64 = 7.5;
 
-/// Batches kept apart, and pods named in them: beyond, those nearest in time are taken together, so that a long hole
-/// stays cheap.
+/// Limits on the number of batches and of pod entries in them. Above either limit, the batches closest in time are
+/// merged, which bounds the cost of a long black hole.
 const BATCHES_MAX: usize = 128;
 const PARTS_MAX: usize = 8_192;
 
-/// Entries that a client's black-holed attempts have left on its node.
+/// The conntrack entries that one client's black-holed connection attempts have left on its node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stale {
     batches: Vec<Batch>,
-    /// The pods that entries lead to, in order.
+    /// The pods that the entries point to, sorted.
     pods: Vec<PodId>,
-    /// Grows when the pods change.
+    /// Incremented whenever `pods` may have changed.
     version: u64,
 }
 
-/// Entries of one stretch of time, in which attempts went to the same pods in the same shares.
+/// The conntrack entries of one time range, during which attempts went to the same pods in the same proportions.
 #[derive(Clone, Debug)]
 struct Batch {
-    /// When the attempts were made.
+    /// Start of the time range in which the attempts were made.
     from: Time,
     to: Time,
-    /// Attempts a second that the client made in all.
+    /// The client's total connection attempts per second.
     rate: f64,
-    /// Where they led: each pod with its share of them, in order.
+    /// Each black-holed pod with its fraction of the attempts, sorted by pod.
     parts: Arc<[(PodId, f64)]>,
-    /// Seconds in which the client goes round all ports.
+    /// Seconds that the client takes to cycle through all source ports.
     round: f64,
 }
 
 impl Stale {
-    /// Attempts from `from` to `to`, so many a second, of which these shares went into holes, pod by pod in order.
+    /// Records `rate` connection attempts per second from `from` to `to`. `parts` gives each black-holed pod's fraction
+    /// of them, sorted by pod.
     pub(super) fn add(&mut self, from: Time, to: Time, rate: f64, parts: &Arc<[(PodId, f64)]>) {
         if rate <= 0.0 || from >= to || parts.is_empty() {
             return;
         }
-        // The same rate, but for the rounding of the interval's mean.
+        // Extend a batch that has the same rate, allowing for rounding error.
         let goes_on = |batch: &&mut Batch| {
             batch.to == from
                 && (batch.rate - rate).abs() <= rate * 1e-9
@@ -72,7 +74,7 @@ impl Stale {
             }
         }
     }
-    /// One attempt into the hole, of `all` that the client makes a second.
+    /// Records one black-holed connection attempt by a client that makes `all` attempts per second.
     pub(super) fn add_one(&mut self, pod: PodId, at: Time, all: f64) {
         let same = |batch: &&mut Batch| batch.from <= at && at < batch.to && *batch.parts == [(pod, 1.0)];
         match self.batches.iter_mut().find(same) {
@@ -93,7 +95,7 @@ impl Stale {
     fn parts(&self) -> usize {
         self.batches.iter().map(|batch| batch.parts.len()).sum()
     }
-    /// The two neighbours that together last least become one.
+    /// Merges the two adjacent batches with the shortest combined time range.
     fn merge_nearest(&mut self) {
         let lasts =
             |place: &usize| self.batches[place + 1].to.max(self.batches[*place].to).since(self.batches[*place].from);
@@ -101,7 +103,7 @@ impl Stale {
         let second = self.batches.remove(place + 1);
         self.batches[place] = self.batches[place].with(&second);
     }
-    /// Forgets the entries that are over, and says when the last of the others will be.
+    /// Removes expired entries and returns when the last remaining one expires.
     pub(super) fn expire(&mut self, now: Time) -> Option<Time> {
         let before = self.batches.len();
         self.batches.retain(|batch| batch.to + SYN_SENT > now);
@@ -113,16 +115,16 @@ impl Stale {
         }
         self.batches.iter().map(|batch| batch.to + SYN_SENT).max()
     }
-    /// When attempts begin, or cease, to meet entries of some batch.
+    /// Returns the next time at which connection attempts start or stop hitting a batch's entries.
     pub(super) fn next_turn(&self, now: Time) -> Option<Time> {
         self.batches.iter().filter_map(|batch| batch.next_turn(now)).min()
     }
-    /// The pods that a connection opened now can be led to, entry by entry.
+    /// Returns the pods to which a stale entry could misroute a connection opened at `now`. May repeat pods.
     pub(super) fn met(&self, now: Time) -> impl Iterator<Item = PodId> + '_ {
         let met = self.batches.iter().filter(move |batch| batch.is_met(now));
         met.flat_map(|batch| batch.parts.iter().map(|(pod, _)| *pod))
     }
-    /// Another number when entries lead to other pods.
+    /// Returns a counter that changes whenever the set of pods with stale entries may have changed.
     pub(super) const fn version(&self) -> u64 {
         self.version
     }
@@ -130,12 +132,12 @@ impl Stale {
     pub(super) fn is_empty(&self) -> bool {
         self.batches.is_empty()
     }
-    /// Whether entries lead to a pod.
+    /// Whether any stale entry points to the pod.
     pub(super) fn leads_to(&self, pod: PodId) -> bool {
         self.pods.binary_search(&pod).is_ok()
     }
-    /// The shares of attempts made from `from` to `to` that meet an entry of each pod: entries alive, on average over
-    /// that time, over the ports. All shares together are at most 1.
+    /// Returns, per pod, the fraction of connection attempts between `from` and `to` that hit a stale entry. This is
+    /// the mean number of live entries divided by the number of ports. The fractions sum to at most 1.
     pub(super) fn shares(&self, from: Time, to: Time) -> Vec<(PodId, f64)> {
         let mut shares: Vec<(PodId, f64)> = Vec::new();
         for batch in &self.batches {
@@ -153,7 +155,7 @@ impl Stale {
     }
 }
 
-/// Each pod once, in order, with the sum of its shares.
+/// Sorts `shares` by pod and sums the values of duplicate pods.
 fn add_up(shares: &mut Vec<(PodId, f64)>) {
     shares.sort_by_key(|(pod, _)| *pod);
     shares.dedup_by(|later, first| {
@@ -163,14 +165,14 @@ fn add_up(shares: &mut Vec<(PodId, f64)>) {
     });
 }
 
-/// Seconds in which a client that makes so many attempts a second goes round all ports. Where that is longer than an
-/// entry lives, nobody meets one.
+/// Returns the seconds needed to cycle through all source ports at `all` attempts per second. If that exceeds an
+/// entry's lifetime, no entry is ever hit.
 fn round(all: f64) -> f64 {
     (PORTS / STEP / all).min(2.0 * SYN_SENT.as_secs_f64())
 }
 
 impl Batch {
-    /// Both batches as one, each pod at its mean rate.
+    /// Merges two batches, preserving each pod's total number of attempts.
     fn with(&self, other: &Batch) -> Batch {
         let (from, to) = (self.from.min(other.from), self.to.max(other.to));
         let (mine, others) = (self.attempts(), other.attempts());
@@ -182,22 +184,23 @@ impl Batch {
         let rate = all / to.since(from).as_secs_f64();
         Batch { from, to, rate, parts: parts.into(), round: self.round.max(other.round) }
     }
-    /// Attempts in all.
+    /// Returns the total number of connection attempts in the batch.
     fn attempts(&self) -> f64 {
         self.rate * self.to.since(self.from).as_secs_f64()
     }
-    /// After how many seconds each entry is met, round by round, unless rounds are too short to tell.
+    /// Returns the delays, in seconds, after which an entry is hit: one per port cycle. Empty for cycles below
+    /// `SHORT_ROUND`.
     fn rounds(&self) -> impl Iterator<Item = f64> + '_ {
         let told = if self.round < SHORT_ROUND { 0 } else { (SYN_SENT.as_secs_f64() / self.round) as u32 };
         (1..=told).map(|number| f64::from(number) * self.round)
     }
-    /// Whether an attempt made now can come to one of its entries.
+    /// Whether a connection attempt at `now` can hit one of the batch's entries.
     fn is_met(&self, now: Time) -> bool {
         if self.round < SHORT_ROUND {
             return self.from <= now && now < self.to + SYN_SENT;
         }
         let passed = |since: Time| now.secs_f64() - since.secs_f64();
-        // An alarm for the moment of a turn comes with the nanosecond cut off.
+        // The timer for a transition is truncated to whole nanoseconds, so allow 1 ns of slack.
         self.rounds().any(|by| passed(self.from) + 1e-9 >= by && passed(self.to) + 1e-9 < by)
     }
     fn next_turn(&self, now: Time) -> Option<Time> {
@@ -205,7 +208,7 @@ impl Batch {
         let turns = self.rounds().flat_map(|by| [later(self.from, by), later(self.to, by)]);
         turns.filter(|at| *at > now).min()
     }
-    /// Entries met on average from `from` to `to`, as so many entries spread over all ports would be.
+    /// Returns the mean hit rate between `from` and `to`, as the equivalent number of entries spread over all ports.
     fn mean_met(&self, from: Time, to: Time) -> f64 {
         if self.round < SHORT_ROUND {
             return self.mean_alive(from, to);
@@ -214,7 +217,7 @@ impl Batch {
         let met = |by: f64| (end.min(self.to.secs_f64() + by) - begin.max(self.from.secs_f64() + by)).max(0.0);
         if end <= begin { 0.0 } else { self.rounds().map(met).sum::<f64>() * self.rate * self.round / (end - begin) }
     }
-    /// Entries alive on average from `from` to `to`.
+    /// Returns the mean number of live entries between `from` and `to`.
     fn mean_alive(&self, from: Time, to: Time) -> f64 {
         let seconds = |at: Time, zero: Time| at.secs_f64() - zero.secs_f64();
         let ramp = |at: Time, zero: Time| {
@@ -248,7 +251,7 @@ mod tests {
         let mut stale = Stale::default();
         stale.add(at(0), at(38), 10_000.0, &parts(&[(PodId(3), 1.0 / 300.0)]));
         let share = |from, to| stale.shares(at(from), at(to)).first().map_or(0.0, |(_, share)| *share);
-        // 1267 entries stand until the first of them is two minutes old.
+        // All 1267 entries remain until the first is two minutes old.
         assert!((share(40, 70) - 1_266.67 / 14_116.0).abs() < 1e-4, "{}", share(40, 70));
         assert!((share(120, 158) - 633.3 / 14_116.0).abs() < 1e-4);
         assert!(share(158, 200) < 1e-9);
@@ -260,7 +263,8 @@ mod tests {
     #[test]
     fn an_entry_is_met_when_the_client_has_gone_round_its_ports_and_not_before() {
         let mut stale = Stale::default();
-        // 3137 connects go round: 31.4 s at 100 a second. A third of them left an entry on every 4.5th port.
+        // A port cycle takes 3137 connections, or 31.4 s at 100 per second. A third of them leave an entry, on every
+        // 4.5th port.
         stale.add(at(0), at(10), 100.0, &parts(&[(PodId(3), 1.0 / 3.0)]));
         let share = |from, to| stale.shares(at(from), at(to)).first().map_or(0.0, |(_, share)| *share);
         assert_eq!((share(10, 31), share(42, 62)), (0.0, 0.0));
@@ -269,7 +273,7 @@ mod tests {
         assert_eq!(stale.next_turn(at(35)).map(|at| at.secs_f64().round()), Some(41.0));
         let mut seldom = Stale::default();
         seldom.add(at(0), at(10), 20.0, &parts(&[(PodId(3), 0.5)]));
-        // One round takes 157 s.
+        // One port cycle takes 157 s, longer than an entry's lifetime.
         assert!(seldom.shares(at(10), at(130)).is_empty() && seldom.next_turn(at(10)).is_none());
     }
 

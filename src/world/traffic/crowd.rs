@@ -1,7 +1,8 @@
-//! Apps of thousands of pods that all serve: what one of them changes costs that pod alone.
+//! An optimization for workloads with thousands of healthy pods, so that one pod's change need not touch the others.
 //!
-//! While the clients of a group find every endpoint answering, each sends every pod the same part. Then no list says
-//! where requests go, only who was there from when until when. As soon as anything else is met, the lists are made again.
+//! While every endpoint of a client group is healthy, each client sends an equal share to every pod. The group then
+//! stores only the period during which each pod was an endpoint (a `Crowd`), instead of a list of per-pod shares. It
+//! returns to explicit lists as soon as any request can fail.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,32 +17,33 @@ use crate::world::messages::effects::Ctx;
 use crate::world::spec::Connections;
 use crate::world::store::Revision;
 
-/// Fewer pods than this are listed: a short list costs less, most of all in memory.
+/// Minimum number of endpoints for the `Crowd` optimization. Below it, an explicit list is cheaper, mainly in memory.
 const LEAST: usize = 1000;
 
-/// Where a group's answered requests go.
+/// How a client group's answered requests are distributed over pods.
 #[derive(Clone, Debug)]
 pub(super) enum Shares {
-    /// Share by share.
+    /// An explicit share for each pod.
     Listed(Arc<[Share]>),
-    /// To each of a client's crowd the same part of all: that part, client by client.
+    /// Equal shares: for each client, the fraction of the group's requests that it sends to each of its endpoints.
     Even(Arc<[f64]>),
 }
 
-/// The pods that one client picks from.
+/// The healthy endpoints that one client chooses from evenly, with their recent history.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Crowd {
-    /// Each stay of a pod by its beginning, with its end; [`Time::NEVER`] while it lasts.
+    /// Maps a pod and the time it became an endpoint to the time it was removed, or [`Time::NEVER`] if it is still
+    /// present.
     stays: BTreeMap<(PodId, Time), Time>,
-    /// Pods that are there now.
+    /// Number of current endpoints.
     count: usize,
 }
 
-/// When a pod was in the crowd of each client.
+/// For each client, the periods during which one pod was among its endpoints.
 pub(super) struct Stays(Vec<Vec<(Time, Time)>>);
 
 impl Shares {
-    /// Those that are listed.
+    /// Returns the explicit per-pod shares, or an empty slice for `Shares::Even`.
     pub(super) fn listed(&self) -> &[Share] {
         match self {
             Shares::Listed(shares) => shares,
@@ -58,7 +60,7 @@ impl Crowd {
     fn stays_of(&self, pod: PodId) -> impl DoubleEndedIterator<Item = (Time, Time)> + '_ {
         self.stays.range((pod, Time::ZERO)..=(pod, Time::NEVER)).map(|((_, from), until)| (*from, *until))
     }
-    /// Whether a pod is there now.
+    /// Whether the pod is currently an endpoint.
     fn has(&self, pod: PodId) -> bool {
         self.stays_of(pod).next_back().is_some_and(lasts)
     }
@@ -75,7 +77,7 @@ impl Crowd {
             self.count -= 1;
         }
     }
-    /// No request to a pod is under way any more.
+    /// Discards the pod's history, because no earlier request to it is still in flight.
     fn is_cut_off(&mut self, pod: PodId, now: Time) {
         let there = self.has(pod);
         let stays: Vec<Time> = self.stays_of(pod).map(|(from, _)| from).collect();
@@ -86,7 +88,7 @@ impl Crowd {
             self.stays.insert((pod, now), Time::NEVER);
         }
     }
-    /// Forgets the stays that were over by then, once they are as many as those that last.
+    /// Discards periods that ended by `before`, but only once ended periods outnumber current ones.
     fn forget(&mut self, before: Time) {
         if self.stays.len() > 2 * self.count {
             self.stays.retain(|_, until| *until > before);
@@ -95,7 +97,7 @@ impl Crowd {
 }
 
 impl Past {
-    /// The part of these requests that went to a pod, or passed it.
+    /// Returns the fraction of this interval's requests that went to or through the pod.
     pub(super) fn part_at(&self, pod: PodId, stays: &Stays) -> f64 {
         match &self.shares {
             Shares::Listed(shares) => {
@@ -113,7 +115,7 @@ fn was_there((from, until): (Time, Time), at: Time) -> bool {
     from <= at && at < until
 }
 
-/// Whether all that a client picks from serve, and are many.
+/// Whether the client has at least `LEAST` endpoints, all healthy and evenly weighted.
 fn is_crowd(client: &Client, app: AppId, views: &Views) -> bool {
     let Seat::Node(node) = client.seat else { return false };
     client.picks.good.len() >= LEAST
@@ -126,7 +128,7 @@ fn lasts((_, until): (Time, Time)) -> bool {
     until == Time::NEVER
 }
 
-/// The shares of all pods in crowds, by their stays.
+/// Expands equal shares into an explicit per-pod list, using the endpoint periods that `counts` accepts.
 fn listed(parts: &[f64], crowds: &[Crowd], counts: impl Fn((Time, Time)) -> bool) -> Vec<Share> {
     let of = |(part, crowd): (&f64, &Crowd)| {
         let there = crowd.stays.iter().filter(|((_, from), until)| counts((*from, **until)));
@@ -143,7 +145,7 @@ fn listed(parts: &[f64], crowds: &[Crowd], counts: impl Fn((Time, Time)) -> bool
 }
 
 impl Group {
-    /// Begins to follow crowds, where each of its clients finds one.
+    /// Switches to the equal-share representation if every client of the group qualifies.
     pub(super) fn gather(&mut self, views: &Views, backends: &Backends, ctx: &Ctx<'_>) {
         let are_crowds = |clients: &[Client]| clients.iter().all(|client| is_crowd(client, self.app, views));
         let may = !self.clients.is_empty()
@@ -166,8 +168,8 @@ impl Group {
         self.shares = Shares::Even(self.crowds.iter().map(|crowd| 1.0 / crowd.count as f64 / clients).collect());
     }
 
-    /// Follows a node's rules from one revision of the slices to another. Where not all that they name serve, or none are
-    /// followed, that is nothing, and lists are needed.
+    /// Applies a node's kube-proxy sync to the equal-share representation. Returns `false` if that is not in use or no
+    /// longer applies, in which case the caller must refresh the group.
     pub(super) fn follows_rules(
         &mut self,
         (node, from, to): (NodeId, Revision, Revision),
@@ -197,7 +199,7 @@ impl Group {
         goes_on
     }
 
-    /// Whether crowds stay what they are although this pod has changed.
+    /// Whether the equal-share representation is in use and remains valid after this pod's change.
     pub(super) fn follows_pod(&self, pod: PodId, backends: &Backends) -> bool {
         let serves = |(client, crowd): (&Client, &Crowd)| {
             !crowd.has(pod) || backends.answer(client.seat.node(), pod) == Answer::Serves
@@ -205,7 +207,7 @@ impl Group {
         !self.crowds.is_empty() && self.clients.iter().zip(&self.crowds).all(serves)
     }
 
-    /// Follows crowds no longer; whether it did. What they stood for is listed.
+    /// Converts equal shares back to explicit per-pod lists. Returns whether the group was using equal shares.
     pub(super) fn disperse(&mut self) -> bool {
         if self.crowds.is_empty() {
             return false;
@@ -221,7 +223,7 @@ impl Group {
         true
     }
 
-    /// Where answered requests go now, share by share.
+    /// Returns the current distribution of answered requests as an explicit per-pod list.
     pub(super) fn shares_now(&self) -> Vec<Share> {
         match &self.shares {
             Shares::Listed(shares) => shares.to_vec(),
@@ -229,7 +231,7 @@ impl Group {
         }
     }
 
-    /// The first pod that answers now.
+    /// Returns the first pod that currently answers the group's requests.
     pub(super) fn first_pod(&self) -> Option<PodId> {
         let there = |crowd: &Crowd| {
             let first = crowd.stays.iter().find(|((_, from), until)| lasts((*from, **until)));
@@ -241,7 +243,7 @@ impl Group {
         }
     }
 
-    /// The part of answered requests that passes a pod now, or is answered by it.
+    /// Returns the fraction of answered requests that currently goes to or through the pod.
     pub(super) fn part_now(&self, pod: PodId) -> f64 {
         match &self.shares {
             Shares::Listed(shares) => {
@@ -253,7 +255,7 @@ impl Group {
         }
     }
 
-    /// When a pod was in its clients' crowds.
+    /// Returns the periods during which the pod was each client's endpoint. Empty unless equal shares are in use.
     #[inline]
     pub(super) fn stays_of(&self, pod: PodId) -> Stays {
         if self.crowds.is_empty() {
@@ -262,7 +264,7 @@ impl Group {
         Stays(self.crowds.iter().map(|crowd| crowd.stays_of(pod).collect()).collect())
     }
 
-    /// The pods of all crowds whose requests may be under way.
+    /// Returns the pods that may have in-flight requests under the equal-share representation.
     pub(super) fn crowded_pods(&self) -> impl Iterator<Item = PodId> + '_ {
         let asked = |stay| self.past.iter().any(|past| was_there(stay, past.flow.from));
         let of = move |crowd: &'_ Crowd| {
@@ -272,7 +274,7 @@ impl Group {
         self.crowds.iter().flat_map(of)
     }
 
-    /// No request to a pod is under way any more.
+    /// Removes the pod from past intervals, because none of its requests is still in flight.
     pub(super) fn is_cut_off(&mut self, pod: PodId, now: Time) {
         self.crowds.iter_mut().for_each(|crowd| crowd.is_cut_off(pod, now));
         for past in &mut self.past {
@@ -284,7 +286,7 @@ impl Group {
         }
     }
 
-    /// Forgets who was there before the oldest requests that may be under way.
+    /// Discards endpoint history from before the oldest request that may be in flight.
     pub(super) fn forget_stays(&mut self, now: Time) {
         let oldest = self.past.iter().map(|past| past.flow.from).min().unwrap_or(now);
         self.crowds.iter_mut().for_each(|crowd| crowd.forget(oldest));

@@ -1,7 +1,8 @@
-//! Cuts: requests that were counted as answered and will not be.
+//! Interrupts in-flight requests that were already counted as answered.
 //!
-//! A request belongs to the interval that sent it. A cut takes from each recent interval those that are still under
-//! way, by what is left of their service time, and never draws the interval again.
+//! A request belongs to the interval in which it was sent. An interruption (a "cut") samples the requests of each
+//! recent interval that are still in flight, based on the service time distribution. It never resamples the interval
+//! itself.
 
 use super::backends::Backends;
 use super::crowd::Shares;
@@ -19,44 +20,46 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{Connections, Place};
 use crate::world::tables::targets::Target;
 
-/// What a pod does to its connections.
+/// What a pod's shutdown step or failure does to its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Blow {
-    /// The process is gone: all are cut.
+    /// The process has exited, so all connections are reset.
     Cut,
-    /// It goes on, and tells its clients to go elsewhere: streams at once, others with their next answer.
+    /// The process keeps serving but tells clients to reconnect elsewhere: streams immediately, others in their next
+    /// response.
     Announce,
-    /// It stops accepting, closes the idle ones and finishes the requests it has.
+    /// The process stops accepting connections, closes idle ones and finishes in-flight requests.
     Close,
-    /// It stops accepting; all kept-alive clients were told before.
+    /// The process stops accepting connections, after all keep-alive clients have been told to reconnect.
     CloseTold,
-    /// Silence.
+    /// The pod becomes unreachable, and its packets are dropped.
     Vanish,
 }
 
-/// Which requests of an interval: those on their way to the pod, or those that it works on.
+/// The stage that an in-flight request has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Zone {
-    /// Sent less than one network delay ago.
+    /// In transit to the pod: sent less than one network delay ago.
     Wire,
-    /// Arrived, and not answered yet.
+    /// Being processed by the pod.
     Service,
-    /// Arrived less than this ago, on a connection that the process has not accepted yet: it waits for its turn at
-    /// processors that all hosts share.
+    /// In the listen backlog: arrived less than this long ago and not yet accepted, because the shared CPUs are
+    /// contended.
     Backlog(Span),
 }
 
-/// What becomes of requests that a blow meets.
+/// The outcome for in-flight requests when their pod shuts down or fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
     Spared,
-    /// The client library repeats it on a new connection.
+    /// The client library transparently resends the request on a new connection.
     Repeated,
     Lost(Loss),
 }
 
-/// What a blow does to requests of a zone. A closed connection that has a request on the wire is the idle-close race:
-/// only idempotent requests are repeated (Go `net/http` Transport `shouldRetryRequest`, RFC 9110 section 9.2.2).
+/// Returns the outcome of `blow` for requests at stage `zone`. Closing a connection with a request in transit is the
+/// idle-close race, after which only idempotent requests are resent (Go `net/http` Transport `shouldRetryRequest`, RFC
+/// 9110 section 9.2.2).
 pub(super) fn fate(blow: Blow, zone: Zone, connections: Connections, idempotent: bool) -> Fate {
     let kept = match connections {
         Connections::New => false,
@@ -66,7 +69,7 @@ pub(super) fn fate(blow: Blow, zone: Zone, connections: Connections, idempotent:
         (Blow::Vanish, Zone::Wire | Zone::Service | Zone::Backlog(_)) => Fate::Lost(Loss::BlackHole),
         (Blow::Cut, Zone::Service | Zone::Backlog(_)) => Fate::Lost(Loss::Reset),
         (Blow::Announce, Zone::Wire | Zone::Service | Zone::Backlog(_)) => Fate::Spared,
-        // A listener that closes resets what it has not accepted: tcp(7), listen(2).
+        // Closing a listening socket resets connections that it has not yet accepted: tcp(7), listen(2).
         (Blow::Close | Blow::CloseTold, Zone::Backlog(_)) if !kept => Fate::Lost(Loss::Reset),
         (Blow::Close | Blow::CloseTold, Zone::Backlog(_)) => Fate::Spared,
         (Blow::Close | Blow::CloseTold, Zone::Service) => Fate::Spared,
@@ -78,7 +81,8 @@ pub(super) fn fate(blow: Blow, zone: Zone, connections: Connections, idempotent:
 }
 
 impl Group {
-    /// A blow by a pod, everything up to now being settled and the backends still as it was.
+    /// Applies a pod's shutdown step or failure to in-flight requests. Call this after settling up to now and before
+    /// updating `backends`.
     pub(super) fn strike(
         &mut self,
         pod: PodId,
@@ -107,7 +111,7 @@ impl Group {
         }
         self.strike_calls(pod, blow, ledger, ctx);
         if matches!(blow, Blow::Cut | Blow::Vanish) {
-            // None of its requests is under way any more: a later blow must not meet them again.
+            // The pod has no in-flight requests left, so a later failure must not count them again.
             self.is_cut_off(pod, ctx.now);
         }
         if !at_end && !matches!(blow, Blow::Vanish | Blow::Announce) {
@@ -115,14 +119,14 @@ impl Group {
         }
     }
 
-    /// How long a new connection waits for its process while processors that all hosts share are at work: half of what
-    /// that adds to an answer, the other half being the process's own turns.
+    /// Returns how long a new connection waits in the listen backlog under CPU contention. This is half of the latency
+    /// that contention adds; the other half is spent processing.
     fn waits_to_be_accepted(&self, ctx: &Ctx<'_>) -> Span {
         let app = &ctx.spec.apps[self.end()];
         app.latency_busy.map_or(Span::ZERO, |busy| busy.median().saturating_sub(app.latency.median()) / 2)
     }
 
-    /// How long requests are under way at a pod, and for how long before they are on their way to it.
+    /// Returns the pod's service times and the time that a request takes to reach the pod.
     fn times_at(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> (ServiceTimes, Span) {
         let delay = Group::delay(ctx);
         match &self.tier {
@@ -138,8 +142,8 @@ impl Group {
         }
     }
 
-    /// Answers no longer come through this load balancer target: its machine has fallen silent, or the load balancer has
-    /// cut its connections.
+    /// Interrupts the in-flight requests through a load balancer target, because its node became unreachable or the
+    /// load balancer closed its connections.
     pub(super) fn strike_target(
         &mut self,
         target: Target,
@@ -153,7 +157,7 @@ impl Group {
             return;
         }
         let through = move |share: &&Share| share.comes_by(target);
-        // Crowds are not met through a load balancer.
+        // Equal shares (`Shares::Even`) are never used behind a load balancer, so the explicit lists are complete.
         let before = self.past.iter().flat_map(|past| past.shares.listed());
         let Some(share) = self.shares.listed().iter().chain(before).find(through) else { return };
         let time = self.whole_times(share.pod, backends, ctx);
@@ -171,7 +175,7 @@ impl Group {
         }
     }
 
-    /// A client no longer hears anything.
+    /// Fails the in-flight requests of clients on a node that has lost its network link.
     pub(super) fn strike_client(&mut self, node: NodeId, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let on_node = self.clients.iter().filter(|client| client.seat.node() == Some(node)).count();
         let Some(time) = self.first_pod().map(|pod| self.whole_times(pod, backends, ctx)) else { return };
@@ -185,7 +189,7 @@ impl Group {
         self.silence_calls(node, ledger, ctx);
     }
 
-    /// Nobody waits any longer for the answers to a client's requests.
+    /// Counts a removed client's in-flight requests as abandoned.
     pub(super) fn abandon(&mut self, seat: Seat, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let Some(time) = self.first_pod().map(|pod| self.whole_times(pod, backends, ctx)) else { return };
         let part = |past: &Past| (1.0 / past.clients as f64).min(1.0);
@@ -199,7 +203,7 @@ impl Group {
         ledger.abandoned += gone;
     }
 
-    /// The run ends: what is under way is neither answered nor lost.
+    /// At the end of the run, moves the requests that are still in flight from `ok` to `in_flight`.
     pub(super) fn leave_open(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &Ctx<'_>) {
         let listed = self.past.iter().flat_map(|past| past.shares.listed().iter().map(|share| share.pod));
         let mut pods: Vec<PodId> = listed.chain(self.crowded_pods()).collect();
@@ -224,13 +228,13 @@ impl Group {
         self.past.clear();
     }
 
-    /// The run ends: the last totals.
+    /// Records the longest outage and the total time at risk at the end of the run.
     pub(super) fn close_books(&mut self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
         self.set_outage(ledger, ctx.now);
         ledger.exposed = self.exposure.length(ctx.now);
     }
 
-    /// How long answers took.
+    /// Computes the ledger's latency percentiles from the service time distribution.
     pub(super) fn sum_latencies(&self, ledger: &mut Ledger, ctx: &Ctx<'_>) {
         let time = ServiceTime::new(ctx.spec.apps[self.end()].latency, true, ctx.spec.groups[self.id].timeout);
         let time = time.delayed(self.head(ctx));
@@ -240,7 +244,8 @@ impl Group {
         }
     }
 
-    /// The requests of a zone, a `part` of each interval's, meet their fate.
+    /// Applies `fate` to the in-flight requests at stage `zone`. `part` gives the affected fraction of each past
+    /// interval.
     #[allow(clippy::too_many_arguments)]
     fn befall(
         &mut self,
@@ -282,7 +287,7 @@ impl Group {
         }
     }
 
-    /// Backward: requests sent within this time before now could be lost.
+    /// Retroactively records time at risk for the period in which the interrupted requests could have been sent.
     fn expose(&mut self, peril: Peril, began: Time, (zone, delay): (Zone, Span), time: ServiceTime, ctx: &mut Ctx<'_>) {
         let reach = match zone {
             Zone::Wire => delay,
@@ -297,7 +302,8 @@ impl Group {
         }
     }
 
-    /// Takes from the recent intervals those of a `part` of their requests that are in a zone now.
+    /// Removes and returns the requests of recent intervals that are now at stage `zone`. `part` gives the affected
+    /// fraction of each interval.
     fn thin(
         &mut self,
         (zone, delay): (Zone, Span),
@@ -337,7 +343,7 @@ impl Group {
         self.end_streams(Some(pod), (streams, lost), ledger, ctx);
     }
 
-    /// So many streams are over, and some of them lost.
+    /// Records that `streams` streams have ended, of which `lost` were dropped.
     pub(super) fn end_streams(
         &mut self,
         pod: Option<PodId>,
@@ -366,13 +372,13 @@ impl Group {
 }
 
 impl Flow {
-    /// The same tries, their clients knowing now that they failed.
+    /// Moves requests that have retries left to `now`, the time at which their clients notice the failure.
     fn as_noticed(self, now: Time) -> Flow {
         if self.tries > 0 { Flow { from: now, to: now, ..self } } else { self }
     }
 }
 
-/// The share of a flow's requests that are in a zone now.
+/// Returns the fraction of the flow's requests that are at stage `zone` at `now`.
 fn share_in(zone: Zone, flow: Flow, now: Time, delay: Span, time: ServiceTime) -> f64 {
     let young = now.since(flow.to);
     let old = now.since(flow.from).max(young + Span::nanos(1));

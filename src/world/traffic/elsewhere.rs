@@ -1,8 +1,7 @@
-//! What is still lost behind a load balancer that tries another target where one refuses a connection or leaves it
-//! without an answer.
+//! Losses behind a load balancer that retries another target when a connection is refused or times out.
 //!
-//! A try costs nothing where it is refused, and the balancer's connect time-out where nobody answers: a client whose
-//! patience ends first has lost its request. What was sent on a connection that stands cannot be sent elsewhere.
+//! A refused attempt takes no time, and an unanswered one takes the load balancer's connect timeout. The request is
+//! lost if the client times out first. Requests sent on an established connection cannot be retried on another target.
 
 use super::cuts::Fate;
 use super::exposure::Peril;
@@ -12,17 +11,17 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Loss;
 use crate::world::spec::{Connections, Place};
 
-/// How a target fails a new connection.
+/// The probabilities with which a load balancer target fails a new connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Fails {
-    /// How likely it refuses.
+    /// Probability that the connection is refused.
     refuses: f64,
-    /// How likely nobody answers.
+    /// Probability that the connection times out.
     silent: f64,
 }
 
 impl Fails {
-    /// Of a target with this share of all connections, which loses these.
+    /// Computes a target's failure probabilities. `lost` and `share` are both fractions of all connections.
     pub(super) fn of(lost: &[(Peril, f64)], share: f64) -> Fails {
         let (silent, refused): (Vec<_>, Vec<_>) = lost.iter().partition(|((_, loss), _)| *loss == Loss::BlackHole);
         let part = |lost: Vec<&(Peril, f64)>| lost.iter().map(|(_, part)| part / share).sum::<f64>().min(1.0);
@@ -30,13 +29,13 @@ impl Fails {
     }
 }
 
-/// How likely a connection is lost by refusal and in silence, that is tried at so many `targets` one after the other, in
-/// any order and at none twice, while its client has patience for so many silences.
+/// Returns the probabilities that a connection is finally refused and that it times out. The load balancer tries up to
+/// `tries` distinct targets in random order, and the client can wait through `silences` connect timeouts.
 fn lost_of(targets: &[Fails], tries: u32, silences: u64) -> (f64, f64) {
     let tries = (tries as usize).min(targets.len());
     let patience = silences.min(tries as u64) as usize;
-    // How likely the first so many tries all fail, and so many of them in silence: the mean over all choices of targets.
-    // Each further target is, or is not, among those chosen of all so far.
+    // `failing[n][k]` is the probability that the first n attempts all fail, k of them by timeout, averaged over all
+    // choices of targets. Each step adds one target, which is either among those chosen or not.
     let mut failing = vec![vec![0.0; patience + 2]; tries + 1];
     failing[0][0] = 1.0;
     for (before, target) in targets.iter().enumerate() {
@@ -50,7 +49,7 @@ fn lost_of(targets: &[Fails], tries: u32, silences: u64) -> (f64, f64) {
             }
         }
     }
-    // Any of the tries may have been the last; the client gives up in the silence that is one too many.
+    // Any attempt is equally likely to be the last. The client gives up during timeout number `patience + 1`.
     let given_up = |tried: usize| failing[tried][patience + 1] * (patience + 1) as f64 / tried as f64;
     let in_silence = |silent: usize| failing[tries][silent] * silent as f64 / tries as f64;
     let silenced = (1..=tries).map(given_up).sum::<f64>() + (0..=patience).map(in_silence).sum::<f64>();
@@ -60,7 +59,7 @@ fn lost_of(targets: &[Fails], tries: u32, silences: u64) -> (f64, f64) {
 }
 
 impl Picks {
-    /// As these, for a load balancer that tries so many targets for one connection; `targets` say how each fails.
+    /// Adjusts the outcome probabilities for a load balancer that tries up to `tries` targets per connection.
     pub(super) fn try_elsewhere(&mut self, targets: &[Fails], tries: u32, silences: u64) {
         if self.bad.is_empty() {
             return;
@@ -83,8 +82,8 @@ impl Picks {
 }
 
 impl Group {
-    /// What becomes of requests on the wire where their connection was not made yet: a load balancer that tries another
-    /// target makes it there, if their clients wait for so long.
+    /// Turns the loss of a connection that was still being opened into a resend, if the load balancer retries another
+    /// target before the client times out.
     pub(super) fn made_elsewhere(&self, fate: Fate, ctx: &Ctx<'_>) -> Fate {
         let spec = &ctx.spec.groups[self.id];
         let balancer = match (spec.place, spec.connections) {
@@ -125,7 +124,8 @@ mod tests {
     #[test]
     fn silence_costs_the_clients_patience() {
         assert_lost(&[GOOD, SILENT, GOOD], (3, 0), (0.0, 1.0 / 3.0));
-        // Both silent ones first: one of six orders in which two of four come, and no patience for the second.
+        // The two unresponsive targets come first in one of six cases, and the client cannot wait through a second
+        // timeout.
         assert_lost(&[GOOD, SILENT, GOOD, SILENT], (3, 1), (0.0, 1.0 / 6.0));
         assert_lost(&[GOOD, SILENT, GOOD, SILENT], (3, 2), (0.0, 0.0));
     }
@@ -134,11 +134,11 @@ mod tests {
     fn where_all_tries_fail_the_last_one_says_how() {
         assert_lost(&[REFUSES, REFUSES], (3, 0), (1.0, 0.0));
         assert_lost(&[SILENT, SILENT], (3, 5), (0.0, 1.0));
-        // Refusal first, then silence, or the other way round.
+        // Either a refusal followed by a timeout, or the reverse.
         assert_lost(&[REFUSES, SILENT], (2, 1), (0.5, 0.5));
     }
 
-    /// Nodes that forward to any pod meet the same bad one: each try is another draw.
+    /// Every node can forward to the same bad pod, so each attempt fails independently.
     #[test]
     fn targets_that_fail_a_share_fail_so_often_in_a_row() {
         let third = Fails { refuses: 1.0 / 3.0, silent: 0.0 };

@@ -1,29 +1,29 @@
-//! Exposure: when a group's requests could have been lost, whatever its rate.
+//! Exposure: the time during which a client group was at risk of dropping requests, independent of its request rate.
 
 use crate::base::{Span, Time};
 use crate::world::ids::{GroupId, PodId};
 use crate::world::messages::fact::{Fact, Loss};
 
-/// A way in which a request can be lost now.
+/// A way in which a request can be lost: the pod responsible, if any, and the cause.
 pub(super) type Peril = (Option<PodId>, Loss);
 
-/// The place of a peril among all, as they compare, in one word: sorting them is most of what a big hole costs.
+/// Returns a single-word sort key consistent with the tuple's `Ord`. Sorting dominates the cost of a large black hole.
 pub(super) fn order((pod, loss): &Peril) -> u64 {
     pod.map_or(0, |pod| u64::from(pod.0) + 1) << 8 | *loss as u64
 }
 
-/// A group's exposure so far.
+/// Tracks the time during which a client group was at risk of dropping requests.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Exposure {
-    /// The ways of now, sorted, and since when there is any.
+    /// The current loss risks, sorted. `since` is when this list last became non-empty.
     now: Vec<Peril>,
     since: Time,
-    /// Past exposure: sorted, disjoint.
+    /// Past periods at risk, sorted and disjoint.
     past: Vec<(Time, Time)>,
 }
 
 impl Exposure {
-    /// From `at` on, requests can be lost in these ways. Says what began and what ended.
+    /// Replaces the current loss risks from `at` on, and emits a trace event for each risk that began or ended.
     pub(super) fn set(&mut self, group: GroupId, mut perils: Vec<Peril>, at: Time, facts: &mut Vec<Fact>) {
         perils.sort_unstable_by_key(order);
         perils.dedup();
@@ -44,7 +44,7 @@ impl Exposure {
         self.now = perils;
     }
 
-    /// Requests sent from `from` to `to` could have been lost.
+    /// Records that requests sent between `from` and `to` were at risk, merging overlapping periods.
     pub(super) fn add(&mut self, mut from: Time, mut to: Time) {
         if from >= to {
             return;
@@ -58,7 +58,7 @@ impl Exposure {
         self.past.splice(first..after, [(from, to)]);
     }
 
-    /// Its length, what lasts at `at` included.
+    /// Returns the total time at risk, including a period that is still open at `at`.
     pub(super) fn length(&self, at: Time) -> Span {
         let past = |from: Time, to: Time| to.since(from);
         if self.now.is_empty() {

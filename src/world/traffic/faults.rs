@@ -1,28 +1,28 @@
-//! What befalls apps' processes and whoever calls them, short of a container that ends.
+//! Faults injected into workload processes and their clients, other than container exits.
 
 use super::Traffic;
 use crate::world::ids::AppId;
 use crate::world::messages::effects::Ctx;
 
-/// What nature does to apps' processes and to who calls them.
+/// A fault injected into workload processes or their clients, or the recovery from one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TrafficDisturbance {
-    /// Processes of an app that start meanwhile do not listen, or begin to.
+    /// Starts or ends a fault in which a workload's newly started processes do not listen.
     Deaf {
-        /// The app.
+        /// The affected workload.
         app: AppId,
-        /// Whether they do not.
+        /// `true` starts the fault and `false` ends it.
         is: bool,
     },
-    /// Cluster DNS answers nobody, or all again.
+    /// Starts or ends a cluster DNS outage.
     Dns {
-        /// Whether it answers.
+        /// Whether cluster DNS answers queries from now on.
         answers: bool,
     },
 }
 
 impl Traffic {
-    /// Nature acts.
+    /// Injects a traffic fault or recovers from it.
     pub fn befalls(&mut self, what: TrafficDisturbance, ctx: &mut Ctx<'_>) {
         match what {
             TrafficDisturbance::Deaf { app, is } => self.set_deaf(app, is, ctx),

@@ -1,12 +1,12 @@
-//! Where the answered requests of all clients of a group go: each share with how often it occurs.
+//! Aggregates the per-pod request shares of a group's clients, as a multiset of exact values.
 
 use std::sync::Arc;
 
 use super::groups::Share;
 use crate::world::ids::{NodeId, PodId};
 
-/// The share of a client's requests that goes to a pod, through the load balancer's target if there is one. One number,
-/// which orders by target, pod and the share's bits.
+/// The fraction of one client's requests that goes to a pod, optionally through a load balancer target. Packed into one
+/// integer that sorts by target, then pod, then fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Flow(u128);
 
@@ -16,29 +16,29 @@ impl Flow {
         Flow(u128::from(target) << 96 | u128::from(pod.0) << 64 | u128::from(share.to_bits()))
     }
 
-    /// Its target and its pod.
+    /// Returns the packed load balancer target and pod, without the fraction.
     fn way(self) -> u64 {
         (self.0 >> 64) as u64
     }
 
-    /// That of so many clients together.
+    /// Returns the combined share of `count` clients that have this flow.
     fn times(self, count: u32) -> Share {
         let (target, pod) = (((self.0 >> 96) as u32).checked_sub(1).map(NodeId), PodId((self.0 >> 64) as u32));
         Share { target, front: None, pod, part: f64::from_bits(self.0 as u64) * f64::from(count) }
     }
 }
 
-/// The flows of all clients, in order.
+/// The per-pod request shares of all clients in a group, sorted, each with its number of occurrences.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Flows {
     counted: Vec<(Flow, u32)>,
-    /// What they come to, where that was asked since they last changed.
+    /// Cached result of `shares()`. Cleared when the flows change.
     shares: Option<Arc<[Share]>>,
 }
 
 impl Flows {
-    /// A client's flows are others than they were; both are in order. With every endpoint more or less all its shares
-    /// change, so the list is made anew in one pass.
+    /// Replaces one client's flows; both slices must be sorted. Adding or removing an endpoint changes all of a
+    /// client's shares, so the list is rebuilt in one pass.
     pub(super) fn replace(&mut self, mut old: &[Flow], mut new: &[Flow]) {
         if old == new {
             return;
@@ -64,7 +64,7 @@ impl Flows {
         self.counted = all;
     }
 
-    /// Where answered requests go, by target and pod; all parts together are 1.
+    /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
     pub(super) fn shares(&mut self) -> Arc<[Share]> {
         self.shares.get_or_insert_with(|| shares(&self.counted)).clone()
     }
@@ -75,7 +75,7 @@ fn shares(counted: &[(Flow, u32)]) -> Arc<[Share]> {
     let part = |way: &[(Flow, u32)]| way.iter().map(|(flow, count)| flow.times(*count).part).sum::<f64>();
     let (count, all) = ways().fold((0, 0.0), |(count, all), way| (count + 1, all + part(way)));
     let mut ways = ways();
-    // Of a known number they are written right where they stay.
+    // An iterator of known length lets `collect` write directly into the `Arc`.
     let next = |_: usize| {
         let way = ways.next().unwrap_or(counted);
         Share { part: part(way) / all, ..way[0].0.times(1) }
@@ -83,7 +83,7 @@ fn shares(counted: &[(Flow, u32)]) -> Arc<[Share]> {
     (0..count).map(next).collect()
 }
 
-/// Takes this flow off the front, as often as it stands there; how often that is.
+/// Removes all leading copies of `flow` from `flows` and returns their number.
 fn take(flows: &mut &[Flow], flow: Flow) -> u32 {
     let count = flows.iter().take_while(|other| **other == flow).count();
     *flows = &flows[count..];

@@ -1,8 +1,8 @@
-//! Requests on their way through a tier of pods in front of an app: an ingress, or a front end that calls it.
+//! Requests that pass through a front tier: an ingress controller, or a frontend that calls the workload.
 //!
-//! A client's pick brings a request to a front; the front picks a pod of the app by its own router's list, or by its
-//! node's rules. The whole way is chosen when the request is sent, and the time that a front takes for itself is its
-//! app's median latency. With Poisson arrivals both picks mark a Poisson process, so that counts per interval are exact.
+//! The client selects a front pod, which selects a backend pod from its own routing table or through its node's
+//! kube-proxy rules. The whole path is chosen when the request is sent, and the front pod adds its median latency. With
+//! Poisson arrivals, both selections mark a Poisson process, so per-interval counts are exact.
 
 use super::backends::{Answer, Backends};
 use super::cuts::{Blow, Fate, Zone};
@@ -16,18 +16,18 @@ use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Loss;
 use crate::world::spec::RouterSpec;
 
-/// The tier that a group's requests pass.
+/// The front tier (an ingress controller or frontend) that a client group's requests pass through.
 #[derive(Clone, Debug)]
 pub(super) struct Tier {
-    /// The app at the end of the way.
+    /// The backend workload that finally answers the requests.
     pub(super) end: AppId,
-    /// From a request's sending until it reaches its pod at the end: both ways' delays and the front's own time.
+    /// Time from sending a request until it reaches the backend pod: two network hops plus the front pod's latency.
     pub(super) reaches_after: Span,
-    /// What each front's requests meet, by front.
+    /// The backend outcome probabilities of each front pod, sorted by pod.
     fronts: Vec<(PodId, Picks)>,
-    /// How fronts find pods; by their nodes' rules, if not by a router.
+    /// The front pods' routing configuration. With `None`, they use their nodes' kube-proxy rules.
     router: Option<RouterSpec>,
-    /// Clients give up after this long.
+    /// The clients' request timeout.
     timeout: Span,
 }
 
@@ -39,12 +39,12 @@ impl Tier {
         Tier { end, reaches_after, fronts: Vec::new(), router, timeout }
     }
 
-    /// What a request adds to its time at the end by passing a front.
+    /// Returns the latency that the front tier adds, compared with one direct network `delay`.
     pub(super) fn adds(&self, delay: Span) -> Span {
         self.reaches_after - delay
     }
 
-    /// Looks through the fronts that clients' requests go to.
+    /// Recomputes the backend outcome probabilities of every front pod that the clients can reach.
     pub(super) fn look(
         &mut self,
         clients: &[Client],
@@ -79,7 +79,7 @@ impl Tier {
             Some(router) => {
                 views.want_routes(front, self.end, of, ctx);
                 match views.routes(front, self.end).filter(|view| view.is_synced()) {
-                    // It listens, and knows of no backend: 503.
+                    // The router is listening but has no backends yet, so it returns 503.
                     None => nowhere(Loss::NoEndpoint),
                     Some(view) => routed(front, view, router, self.timeout, backends),
                 }
@@ -87,18 +87,18 @@ impl Tier {
         }
     }
 
-    /// What a front's requests meet.
+    /// Returns the backend outcome probabilities of a front pod.
     pub(super) fn of(&self, front: PodId) -> Option<&Picks> {
         let place = self.fronts.binary_search_by_key(&front, |(pod, _)| *pod).ok()?;
         Some(&self.fronts[place].1)
     }
 
-    /// Whether a pod at the end is in some front's list.
+    /// Whether any front pod routes to this backend pod.
     pub(super) fn names(&self, pod: PodId) -> bool {
         self.fronts.iter().any(|(_, picks)| picks.names(pod))
     }
 
-    /// Takes shares that end at fronts on to the pods behind them; and what is lost between.
+    /// Extends shares that end at front pods to the backend pods. Also returns the fractions lost between the two.
     pub(super) fn carry_on(&self, shares: &[Share]) -> (Vec<Share>, Vec<(Peril, f64)>) {
         let (mut onward, mut lost) = (Vec::new(), Vec::new());
         for share in shares {
@@ -114,9 +114,9 @@ impl Tier {
         (onward, lost)
     }
 
-    /// What a blow by a pod at the end does to requests that its fronts have sent it. An answer that does not come
-    /// is tried elsewhere where the router does that, and requests that are not idempotent only before they were sent.
-    /// Source: nginx `proxy_next_upstream error timeout`.
+    /// Returns the outcome for proxied requests when a backend pod shuts down or fails. A router with retries enabled
+    /// tries another backend, but retries non-idempotent requests only if they were not yet sent. Source: nginx
+    /// `proxy_next_upstream error timeout`.
     pub(super) fn fate(&self, blow: Blow, zone: Zone, idempotent: bool) -> Fate {
         let tries = self.router.as_ref().is_some_and(|router| router.next_tries > 0);
         let keeps = self.router.as_ref().is_some_and(|router| router.keeps);
@@ -138,8 +138,9 @@ impl Tier {
     }
 }
 
-/// A router's picks: a side by its weight, any pod of that side's list, and where that one refuses the next of the same
-/// side, as far as its tries go. Source: ingress-nginx `balancer.lua`, which keeps a request's backend over all tries.
+/// Returns a router's outcome probabilities. It selects one side of the traffic split by weight, then a random pod of
+/// that side, and retries only within that side. Source: ingress-nginx `balancer.lua`, which keeps a request's backend
+/// across retries.
 fn routed(front: PodId, view: &View, router: &RouterSpec, timeout: Span, backends: &Backends) -> Picks {
     let mut picks = Picks::default();
     let sides = view.sides(|_| true, |pod| backends.pods[pod].set);
@@ -167,11 +168,12 @@ fn routed(front: PodId, view: &View, router: &RouterSpec, timeout: Span, backend
     picks
 }
 
-/// How likely a request is lost by refusal and in silence, that tries pods one after the other and none twice: of so
-/// many that serve, refuse and are silent, with so many tries and as many silences as its client has patience for.
+/// Returns the probabilities that a request is finally refused and that it times out, given the numbers of healthy,
+/// refusing and unresponsive pods. The router tries up to `tries` distinct pods, and the client can wait through
+/// `silences` connect timeouts.
 fn lost_of([good, refusing, silent]: [usize; 3], tries: u32, silences: u64) -> (f64, f64) {
     let (mut refused, mut silenced) = (0.0, 0.0);
-    // How likely all tries so far have failed, by how many of them met silence.
+    // Probability that all attempts so far have failed, indexed by how many of them timed out.
     let mut failing = vec![1.0];
     for tried in 0..(tries as usize).min(refusing + silent) {
         let left = good + refusing + silent - tried;
@@ -209,7 +211,7 @@ mod tests {
 
     #[test]
     fn a_thousand_pods_and_tries_are_no_more_work_than_a_table() {
-        // Two of three pods are bad, and one try fewer than bad pods: all tries but for the one that serves.
+        // Two thirds of the pods are bad, so 2,000 attempts almost certainly reach a healthy one.
         let (refused, silenced) = lost_of([1_000, 1_000, 1_000], 2_000, 10_000);
         assert!(refused + silenced < 1e-9, "{refused} {silenced}");
         let (refused, silenced) = lost_of([0, 500, 500], 1_000, 10_000);

@@ -1,4 +1,4 @@
-//! A client group: who its clients are, what they can meet, what they hold.
+//! Client groups: their clients, the pods that those can reach, and their open connections.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -30,70 +30,69 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{Connections, GroupSpec, Place, Settling, Spec};
 use crate::world::tables::targets::Target;
 
-/// A client group in a run.
+/// The runtime state of a client group.
 #[derive(Clone, Debug)]
 pub(super) struct Group {
     pub(super) id: GroupId,
     pub(super) name: Name,
-    /// The app that its clients connect to: the one that it asks, or the tier in front of it.
+    /// The workload that the clients connect to: the front tier if there is one, otherwise the backend itself.
     pub(super) app: AppId,
-    /// The tier that its requests pass.
+    /// The front tier (such as an ingress controller) that requests pass through, if any.
     pub(super) tier: Option<Box<Tier>>,
     pub(super) manner: Manner,
-    /// Clients in order of their seats, each with the same share of the rate.
+    /// The clients, sorted by location. Each sends an equal share of the group's requests.
     pub(super) clients: Vec<Client>,
     pub(super) clock: Clock,
-    /// All requests sent before are settled.
+    /// All requests sent before this time have been assigned an outcome.
     pub(super) settled: Time,
-    /// Intervals settled; keys their draws.
+    /// Number of intervals settled so far. Keys their random samples.
     pub(super) interval: u64,
-    /// Cuts suffered; keys their draws.
+    /// Number of times that in-flight requests were sampled. Keys those random samples.
     pub(super) cuts: u64,
-    /// Where answered requests go now.
+    /// The current distribution of answered requests over pods.
     pub(super) shares: Shares,
-    /// Who each client picks from, while all of them serve and are many.
+    /// Each client's endpoints while the optimization for large, healthy workloads is in use. Otherwise empty.
     pub(super) crowds: Vec<Crowd>,
-    /// The ways to be lost after the pick, as shares of what the picks bring to pods.
+    /// Causes of failure after connecting, each with its fraction of the requests that reach a pod.
     pub(super) beyond: Arc<[(Peril, f64)]>,
-    /// What all clients meet, added up.
+    /// The outcome probabilities of all clients, summed.
     pub(super) tally: Tally,
-    /// A part of that has changed since it last looked at the cluster.
+    /// Whether any client's contribution to `tally` was recomputed since the last `refresh`.
     pub(super) has_moved: bool,
-    /// The clients have what stood before the run.
+    /// Whether the connections that existed before the run have been opened.
     stood: bool,
-    /// What pools without a limit follow: for which rate and number of clients, with processors at rest or at
-    /// work, and the law.
+    /// Cached distribution of busy connections for unbounded pools, keyed by request rate, client count and CPU
+    /// contention.
     need: Option<((Rate, usize, bool), Arc<Busy>)>,
-    /// Requests sent over kept-alive connections, and their mean.
+    /// Total requests sent over keep-alive connections, as `(count, expected count)`.
     pub(super) sent: (u64, f64),
-    /// Answered requests that may still be under way.
+    /// Recent intervals whose requests are counted as answered but may still be in flight.
     pub(super) past: VecDeque<Past>,
-    /// Failed tries that wait for their retry.
+    /// Failed attempts that are waiting for their retry.
     pub(super) retries: Vec<Flow>,
-    /// The longest time from sending a request to its answer.
+    /// The longest possible time from sending a request to its response.
     pub(super) reach: Span,
-    /// The share of requests that clients give up: from a pod that warms up, and from a warm one; processors at rest,
-    /// and at work.
+    /// The fraction of requests that exceed the client timeout, indexed by `[CPUs contended][pod at full speed]`.
     pub(super) given_up: [[f64; 2]; 2],
     pub(super) exposure: Exposure,
-    /// Since when every request fails.
+    /// Start of the current total outage, in which every request fails.
     outage: Option<Time>,
     pub(super) calls: Calls,
     stale_alarm: Timer,
 }
 
-/// How a group's requests are held.
+/// How a client group's requests are simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Manner {
-    /// As counts per interval.
+    /// As counts per interval, without individual requests.
     Counts,
-    /// One by one.
+    /// Individually, with events for each request.
     Calls,
-    /// Long streams.
+    /// As long-lived streams.
     Streams,
 }
 
-/// Where a client stands.
+/// Where a client runs: on a node, in a pod or outside the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Seat {
     Node(NodeId),
@@ -107,23 +106,23 @@ pub(super) struct Client {
     pub(super) seat: Seat,
     name: Name,
     pub(super) picks: Picks,
-    /// The pods among its picks that nobody answers for, with their shares.
+    /// The unresponsive pods that the client can select, each with its fraction of new connections.
     pub(super) holes: Arc<[(PodId, f64)]>,
     pub(super) pool: Pool,
     pub(super) stale: Stale,
-    /// The state of `stale` that its part was last counted with.
+    /// The version of `stale` when `part` was last computed.
     counted: u64,
-    /// What it adds to the group's tally.
+    /// The client's contribution to the group's `Tally`.
     part: Part,
-    /// What the group had sent when this client's pool was last brought up to date, while it opens connections again.
+    /// The group's `sent` total when this client's pool was last updated. Used while the pool is reconnecting.
     mark: (u64, f64),
 }
 
-/// The share of a group's answered requests that goes to a pod, by the load balancer's target if there is one.
+/// The fraction of a client group's answered requests that goes to a pod, optionally through a load balancer target.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Share {
     pub(super) target: Option<NodeId>,
-    /// The pod of the tier in front that they pass.
+    /// The front-tier pod that these requests pass through, if any.
     pub(super) front: Option<PodId>,
     pub(super) pod: PodId,
     pub(super) part: f64,
@@ -137,14 +136,14 @@ impl Share {
             Target::Pod(pod) => self.target.is_none() && self.front.unwrap_or(self.pod) == pod,
         }
     }
-    /// Whether these requests pass a pod, or are answered by it.
+    /// Whether these requests go to or through the pod.
     pub(super) fn passes(&self, pod: PodId) -> bool {
         self.pod == pod || self.front == Some(pod)
     }
 }
 
 impl Seat {
-    /// Whether what has changed at a node, or anywhere, concerns a client here.
+    /// Whether a change on node `at` (`None`: anywhere in the cluster) affects a client at this location.
     pub(super) fn minds(self, at: Option<NodeId>) -> bool {
         at.is_none() || self.node().is_none() || self.node() == at
     }
@@ -157,16 +156,17 @@ impl Seat {
 }
 
 impl Client {
-    /// Whether it opens connections again, and cannot lose a request meanwhile.
+    /// Whether the client's pool is reopening connections with no risk of losing a request.
     pub(super) fn refills(&self) -> bool {
         self.part.refills
     }
-    /// What the group has sent since this was asked last, and its mean.
+    /// Returns the group's requests since the last call as `(count, expected count)`, given its running total `sent`.
     pub(super) fn since_mark(&mut self, sent: (u64, f64)) -> (u64, f64) {
         let (count, mean) = std::mem::replace(&mut self.mark, sent);
         (sent.0 - count, sent.1 - mean)
     }
-    /// What its connections meet that are opened from `from` to `to`.
+    /// Returns the outcome probabilities of connections opened between `from` and `to`, including stale conntrack
+    /// entries.
     pub(super) fn picks_between(&self, from: Time, to: Time, backends: &Backends) -> Cow<'_, Picks> {
         let Some(node) = self.seat.node() else { return Cow::Borrowed(&self.picks) };
         let met = self.stale.shares(from, to);
@@ -220,20 +220,20 @@ impl Group {
         group
     }
 
-    /// Whether its requests go to pods of this app, at the end of their way or on it.
+    /// Whether the group's requests go to or through this workload.
     pub(super) fn asks(&self, app: AppId) -> bool {
         self.app == app || self.end() == app
     }
-    /// The app whose pods answer.
+    /// Returns the backend workload that finally answers the requests.
     pub(super) fn end(&self) -> AppId {
         self.tier.as_ref().map_or(self.app, |tier| tier.end)
     }
-    /// What passing a tier adds to a request's time.
+    /// Returns the latency that the front tier adds to a request, or zero without one.
     pub(super) fn head(&self, ctx: &Ctx<'_>) -> Span {
         self.tier.as_ref().map_or(Span::ZERO, |tier| tier.adds(Group::delay(ctx)))
     }
-    /// Looks at the cluster anew, after everything up to now was settled. Where only node `at` has changed, or its
-    /// rules, clients of other nodes find what they found before.
+    /// Recomputes the group's clients and their outcome probabilities from the cluster state. Settle up to now first.
+    /// If `at` is set, only that node or its rules changed, so clients on other nodes are skipped.
     pub(super) fn refresh(
         &mut self,
         at: Option<NodeId>,
@@ -242,7 +242,7 @@ impl Group {
         ledger: &mut Ledger,
         ctx: &mut Ctx<'_>,
     ) {
-        // What clients of a crowd would list was not kept up.
+        // Per-client lists are not maintained while equal shares are in use, so refresh every client.
         let at = if self.disperse() { None } else { at };
         match at {
             Some(node) => self.enlist_at(node, backends, views, ledger, ctx),
@@ -289,7 +289,7 @@ impl Group {
         self.gather(views, backends, ctx);
         self.has_moved = false;
     }
-    /// Pools without a limit follow the rate of each client and the time of a request; whether the need is another now.
+    /// Updates the distribution of busy connections for unbounded pools. Returns whether it changed.
     fn learn_need(&mut self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
         let spec = &ctx.spec.groups[self.id];
         if spec.connections != Connections::LastUsed {
@@ -306,7 +306,7 @@ impl Group {
         self.need = Some((of, busy));
         true
     }
-    /// Connections of pools without a limit that stood before the run, opened when all clients are known.
+    /// Opens the initial connections of unbounded pools. Runs once, after all clients are known.
     pub(super) fn stand(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
         if std::mem::replace(&mut self.stood, true) || !self.learn_need(backends, ctx) {
             return;
@@ -320,7 +320,7 @@ impl Group {
         }
         self.share_out(backends);
     }
-    /// The rate, or the time that requests take, is another than it was.
+    /// Updates unbounded pools after the request rate or the service time has changed.
     pub(super) fn follow_need(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
         if self.stood && self.learn_need(backends, ctx) {
             for place in 0..self.clients.len() {
@@ -329,18 +329,18 @@ impl Group {
             self.share_out(backends);
         }
     }
-    /// Where the clients stand that may mind what has changed at a node, or anywhere.
+    /// Returns the index range of the clients that a change on node `at` (`None`: anywhere) may affect.
     fn places_at(&self, at: Option<NodeId>) -> Range<usize> {
         match (at, self.clients.first().map(|client| client.seat)) {
             (Some(node), Some(Seat::Node(_))) => self.place_of(Seat::Node(node)).map_or(0..0, |place| place..place + 1),
             _ => 0..self.clients.len(),
         }
     }
-    /// A client's place, or where it would be.
+    /// Returns the index of the client at `seat`, or its insertion point.
     pub(super) fn place_of(&self, seat: Seat) -> Result<usize, usize> {
         self.clients.binary_search_by_key(&seat, |client| client.seat)
     }
-    /// Counts a client's part as it is now.
+    /// Recomputes the contribution of the client at index `place` to the group's tally.
     pub(super) fn count(&mut self, place: usize, backends: &Backends, ctx: &Ctx<'_>) {
         let client = &mut self.clients[place];
         let part = Part::of(client, self.manner, ctx.spec.groups[self.id].idempotent, ctx.now, backends);
@@ -352,8 +352,8 @@ impl Group {
         client.part = part;
         client.counted = client.stale.version();
     }
-    /// Counts the parts anew of the clients whose entries of connection tracking lead elsewhere by now. What requests do
-    /// to a pool is counted with them, unless they are held one by one.
+    /// Recomputes the contributions of clients whose stale conntrack entries have changed. With individually simulated
+    /// requests, it recomputes all unstable clients, because their pool changes are not counted during settling.
     fn count_restless(&mut self, backends: &Backends, ctx: &Ctx<'_>) {
         for seat in self.tally.restless() {
             let Ok(place) = self.place_of(seat) else { continue };
@@ -364,7 +364,7 @@ impl Group {
         }
     }
 
-    /// Follows who the clients are.
+    /// Adds and removes clients to match the cluster state.
     fn enlist(&mut self, backends: &Backends, views: &mut Views, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let mut seats = self.seats(backends, views, ctx);
         seats.sort_unstable();
@@ -380,7 +380,7 @@ impl Group {
             self.admit(seat, backends, ctx);
         }
     }
-    /// Follows whether a node's client is one.
+    /// Adds or removes the client on one node to match the node's state.
     fn enlist_at(
         &mut self,
         node: NodeId,
@@ -397,7 +397,7 @@ impl Group {
                     self.dismiss(Seat::Node(node), backends, ledger, ctx);
                 }
             }
-            // Who stands in an app's pods or outside does not depend on a node's rules.
+            // Whether clients in pods or outside the cluster exist does not depend on a node's rules.
             Place::App(_) | Place::Outside => {}
         }
     }
@@ -417,7 +417,7 @@ impl Group {
         pool.busy = self.need.as_ref().map(|(_, busy)| busy.clone());
         self.clients.insert(place, Client { seat, name, picks, holes, pool, stale, counted: 0, part, mark: self.sent });
     }
-    /// Whether a node's kernel has rules; from now on those for the group's app are followed.
+    /// Whether kube-proxy has programmed the node. Also subscribes the group to the node's rules for its workload.
     fn has_rules(&self, node: NodeId, views: &mut Views, ctx: &Ctx<'_>) -> bool {
         views.want(node, self.app, self.id, ctx).is_synced()
     }
@@ -445,7 +445,7 @@ impl Group {
             }
         }
     }
-    /// A client is gone: with its machine or killed, nobody waits for its answers any more; on its way out, it waits.
+    /// Removes a client. Its in-flight requests are abandoned unless its pod is shutting down gracefully.
     fn dismiss(&mut self, seat: Seat, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let finishes = match seat {
             Seat::Pod(pod, node) => {
@@ -466,7 +466,7 @@ impl Group {
         }
     }
 
-    /// Opens the streams that are missing, where a client finds a pod that serves.
+    /// Reopens missing streams from the clients that can reach a serving pod.
     fn reopen_streams(&mut self, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let Connections::Stream { count } = ctx.spec.groups[self.id].connections else { return };
         let open = |client: &Client| client.pool.open.iter().map(|open| open.count).sum::<u64>();
@@ -500,7 +500,8 @@ impl Group {
         self.outage = if all_fail { self.outage.or(Some(now)) } else { None };
     }
 
-    /// An alarm for when requests begin or cease to meet stale entries of connection tracking, while there are any.
+    /// Drops expired conntrack entries and sets a timer for when requests next start or stop hitting the remaining
+    /// ones.
     fn arm_stale(&mut self, ctx: &mut Ctx<'_>) {
         let now = ctx.now;
         let restless = self.tally.restless();
@@ -518,31 +519,31 @@ impl Group {
         self.stale_alarm.is_current(generation)
     }
 
-    /// Requests a second that are answered by a pod.
+    /// Returns the requests per second that go to or through the pod.
     pub(super) fn rate_to(&self, pod: PodId) -> f64 {
         if self.manner == Manner::Streams {
             return 0.0;
         }
         self.part_now(pod) * self.clock.rate.as_f64()
     }
-    /// Kept-alive connections to a pod, client by client, with the requests a second on each of them.
+    /// Returns the keep-alive connections to the pod as `(count, requests per second on each)`.
     pub(super) fn held(&self, pod: PodId) -> impl Iterator<Item = (u64, f64)> + '_ {
         let rate = self.clock.rate.as_f64() / self.clients.len().max(1) as f64;
         let kept = self.clients.iter().filter(|_| self.manner != Manner::Streams);
         kept.flat_map(move |client| client.pool.held(pod)).map(move |(count, share)| (count, share * rate))
     }
-    /// Streams to a pod.
+    /// Returns the number of open streams to the pod.
     pub(super) fn streams(&self, pod: PodId) -> u64 {
         if self.manner != Manner::Streams { 0 } else { self.clients.iter().map(|client| client.pool.to(pod)).sum() }
     }
-    /// One-way delay between client and pod.
+    /// Returns the one-way network delay between a client and a pod.
     pub(super) fn delay(ctx: &Ctx<'_>) -> Span {
         ctx.spec.timings.network.median()
     }
 }
 
-/// Whether requests can ever queue before an app's pods: whether all those of its clients that can be under way at a
-/// time, sent to one pod, are more than it works on. A limit that never binds changes nothing.
+/// Whether the workload's concurrency limit can ever be reached, assuming that all in-flight requests go to one pod. A
+/// limit that is never reached needs no queue simulation.
 fn queues(app: AppId, spec: &Spec) -> bool {
     let asked = &spec.apps[app];
     let longest = |work| longest(law(asked, work)) * (2 * u64::from(asked.flaw.slower.max(1)));
@@ -554,11 +555,12 @@ fn queues(app: AppId, spec: &Spec) -> bool {
             sent * (group.timeout.as_secs_f64() + longest)
         })
         .sum();
-    // Independent arrivals come closer together than on average: by more than ten deviations once in an age.
+    // Poisson arrivals are bursty, so add ten standard deviations, which are practically never exceeded.
     asked.concurrency.is_some_and(|limit| f64::from(limit) < under_way + 10.0 * libm::sqrt(under_way) + 10.0)
 }
 
-/// Where requests change what later ones meet (a queue, a retry budget), they are held one by one.
+/// Selects the simulation mode. Requests that affect each other, through a queue or retry budget, are simulated
+/// individually.
 fn manner(spec: &GroupSpec, queues: bool) -> Manner {
     match (spec.connections, spec.settling) {
         (Connections::Stream { .. }, _) => Manner::Streams,

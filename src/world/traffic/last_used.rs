@@ -1,12 +1,13 @@
-//! A pool without limit whose requests take the connection used last, and open one only where none is idle.
+//! An unbounded connection pool that reuses the most recently used connection and opens one only if none is idle.
 //!
-//! So do Go (net/http `Transport.idleConn`, most recently used last) and Apache HttpAsyncClient (HTTPCORE-424). The
-//! client hears of an idle connection's end at once (Go: the connection's read loop). A request that waits for its
-//! connection to open takes one that comes free meanwhile (Go: `idleConnWait`); so a black hole takes requests only
-//! from a client that has no connection left.
+//! This matches Go (net/http `Transport.idleConn`, most recently used last) and Apache HttpAsyncClient (HTTPCORE-424).
+//! The client notices immediately when an idle connection closes (Go: the connection's read loop). A request that is
+//! waiting for a new connection takes any that becomes idle first (Go: `idleConnWait`), so black-holed connection
+//! attempts lose requests only if the client has no connection left.
 //!
-//! Settled per interval, what a request finds in use follows its steady state ([`Busy`]), also right after a cut,
-//! and connections keep their order of use; a pool larger than its need shrinks at the ends of intervals.
+//! When requests are counted per interval, the number of busy connections follows its steady-state distribution
+//! ([`Busy`]), even right after connections were reset, and connections keep their order of use. An oversized pool
+//! shrinks at the end of an interval.
 
 use super::backends::{Answer, Backends};
 use super::busy::Busy;
@@ -16,27 +17,27 @@ use super::picks::{Path, Picks};
 use crate::engine::Draw;
 use crate::world::messages::fact::Loss;
 
-/// Connections that are opened one by one; where more are missing, most are opened at once.
+/// Maximum number of missing connections that are opened one at a time. Any further ones are opened in bulk.
 const ONE_BY_ONE: u64 = 256;
-/// Portions that new connections are put in order by; so many at most one by one.
+/// Maximum number of batches in which new connections are sampled, to mix their order in the pool.
 const PORTIONS: u64 = 32;
-/// Kinds of connections kept apart by their order of use; beyond them, those used least are taken with others of
-/// their path.
+/// Maximum number of pool entries kept in order of use. Less recently used entries are merged with others on the same
+/// path.
 const KINDS_MAX: usize = 256;
 
-/// What a request held by itself gets from its pool.
+/// The result of asking the connection pool for a connection, for an individually simulated request.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Got {
-    /// A connection.
+    /// The request gets a connection on this path.
     Served(Path),
-    /// A failure.
+    /// The request fails for this reason.
     Lost(Peril),
-    /// Its new connection does not open; one that comes free meanwhile will do.
+    /// The new connection is black-holed, so the request waits for another connection to become idle.
     Waits(Peril),
 }
 
 impl Pool {
-    /// The share of requests that each kind of connections carries, in their order of use.
+    /// Returns each group of connections with the fraction of requests that it carries, most recently used first.
     pub(super) fn carried<'a>(&'a self, busy: &'a Busy) -> impl Iterator<Item = (&'a Open, f64)> + 'a {
         self.open.iter().scan(0, |before, open| {
             let share = busy.carried(*before + open.count) - busy.carried(*before);
@@ -45,7 +46,7 @@ impl Pool {
         })
     }
 
-    /// `sent` requests (`mean` on average) use the pool.
+    /// Sends `sent` requests (expected value `mean`) through an unbounded pool and returns the losses.
     pub(super) fn take_last_used(
         &mut self,
         (sent, mean): (u64, f64),
@@ -66,7 +67,7 @@ impl Pool {
                 Slot::Broken if idempotent => None,
                 Slot::Broken => Some(Loss::Reset),
             };
-            // Each fails the first request that it gets, and is closed.
+            // Each unhealthy connection is closed by the first request that uses it.
             let hit = |requests: f64| -libm::expm1(-requests * share);
             let count = draw.binomial(open.count, hit(sent as f64)).min(left);
             let expected = open.count as f64 * hit(mean);
@@ -82,10 +83,10 @@ impl Pool {
         used
     }
 
-    /// Opens connections for those of `requests` that find none idle.
+    /// Opens connections for those of `requests` that find no idle connection.
     ///
-    /// What tries lose counts as expected as often as they were made: its mean over all luck is right, as the number
-    /// of tries is decided before what each of them meets.
+    /// Expected losses are based on the actual number of attempts. This is unbiased across seeds, because each attempt
+    /// is decided before its outcome.
     fn open_where_none_is_idle(
         &mut self,
         requests: u64,
@@ -116,7 +117,7 @@ impl Pool {
         let first = used.lost.len();
         spread(&tries, picks, 1.0 - fills, draw, used);
         if !alone {
-            // One that comes free will do.
+            // A black-holed attempt loses no request, because the request takes an existing connection once it is idle.
             let waits = |(_, loss): Peril| loss == Loss::BlackHole;
             let tried = used.lost.split_off(first);
             used.lost.extend(tried.into_iter().filter(|(peril, _, _)| !waits(*peril)));
@@ -124,7 +125,8 @@ impl Pool {
         used.tries = tries.mean;
         self.put_first(tries.filled, picks, backends, draw);
     }
-    /// Far below the need, nearly every request opens a connection: how many requests are left afterwards.
+    /// Samples connection attempts in bulk while the pool is far too small, when nearly every request opens a
+    /// connection. Returns the number of requests left.
     fn open_many(
         &mut self,
         requests: u64,
@@ -147,12 +149,12 @@ impl Pool {
         (tries.filled, tries.not_filled, *open) = (missing, fails, *open + missing);
         requests - missing - fails
     }
-    /// New connections, which are the ones used last.
+    /// Opens `count` new connections and puts them at the most recently used end of the pool.
     pub(super) fn put_first(&mut self, count: u64, picks: &Picks, backends: &Backends, draw: &mut Draw) {
         if count == 0 {
             return;
         }
-        // In a mixed order: each kind of path is among the first as likely as its share says.
+        // Mix the order, so that each path is near the front in proportion to its share.
         let portion = count.div_ceil(PORTIONS);
         let mut mixed: Vec<Open> = Vec::new();
         let mut left = count;
@@ -173,7 +175,7 @@ impl Pool {
             }
         }
     }
-    /// Closes those that were idle for too long, `mean` requests having been sent.
+    /// Closes connections that reached the idle timeout during an interval with `mean` expected requests.
     fn close_unused(&mut self, mean: f64, busy: &Busy, draw: &mut Draw) {
         let mut open: u64 = self.open.iter().map(|open| open.count).sum();
         if open < 2 || draw.unit() >= busy.of_idle_time(mean) {
@@ -189,7 +191,8 @@ impl Pool {
         }
     }
 
-    /// One request, which holds what it gets until it is answered; and how likely it was to be lost.
+    /// Takes a connection for one request, which holds it until the response. Also returns the probability of losing
+    /// the request. `others` says whether other requests hold connections.
     pub(super) fn take_idle(
         &mut self,
         picks: &Picks,
@@ -218,7 +221,7 @@ impl Pool {
             Err(peril) => (Got::Lost(peril), lost),
         }
     }
-    /// A request is answered, and its connection is idle, unless it ends with the answer; whether it is.
+    /// Returns a connection to the pool after a response. Returns `false` if the connection closes instead.
     pub(super) fn give_back(&mut self, path: Path, backends: &Backends) -> bool {
         if backends.answer(path.via, path.pod) != Answer::Serves || backends.is_announcing(path.pod) {
             return false;
@@ -229,7 +232,7 @@ impl Pool {
         }
         true
     }
-    /// Takes the connection that was given back last.
+    /// Takes the most recently returned connection out of the pool.
     pub(super) fn take_back(&mut self) -> Option<Path> {
         let open = self.open.first_mut()?;
         let path = open.path;
@@ -239,7 +242,7 @@ impl Pool {
     }
 }
 
-/// How many of `left` requests come before the first that succeeds, each with this probability.
+/// Samples the number of failures before the first success (probability `succeeds` each), capped at `left`.
 fn requests_before(succeeds: f64, left: u64, draw: &mut Draw) -> u64 {
     if succeeds >= 1.0 {
         return 0;

@@ -1,56 +1,59 @@
-//! What became of a group's requests.
+//! Request outcome totals for a client group.
 
 use crate::base::Span;
 use crate::world::messages::fact::Loss;
 
-/// The totals of a client group. `sent = ok + lost + abandoned + in_flight`, always.
+/// A client group's request totals. Invariant: `sent = ok + lost + abandoned + in_flight`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Ledger {
-    /// Users' calls begun.
+    /// Requests sent, excluding retries.
     pub sent: u64,
-    /// Answered in time. Until the end of the run, those settled per interval include the ones still under way.
+    /// Requests answered in time. Until the run ends, per-interval counts also include requests that are still in
+    /// flight.
     pub ok: u64,
-    /// Lost, by cause, in the order of [`Loss::ALL`]. A request in a black hole counts from its sending on.
+    /// Lost requests by cause, in the order of [`Loss::ALL`]. A black-holed request counts as lost from when it is
+    /// sent.
     pub lost: [u64; Loss::ALL.len()],
-    /// Given up: the app was at work on it, but took longer than the client waits; or the client itself went away.
+    /// Requests that the workload processed too slowly for the client's timeout, or whose client was removed.
     pub abandoned: u64,
-    /// Neither answered nor lost yet.
+    /// Requests that are neither answered nor lost yet.
     pub in_flight: u64,
-    /// Tries: one for each request, and one more for each retry. A repeat by the client library is none.
+    /// One per request plus one per retry. Transparent resends by the client library are not counted.
     pub attempts: u64,
-    /// The mean of the lost requests over all luck of arrivals and picks, the course of the cluster being what it was.
-    /// Where requests are held one by one, what a cut, an overload or a spent retry budget took counts as it came.
+    /// Expected number of lost requests over random arrivals and endpoint choices, given this run's cluster history.
+    /// For individually simulated requests, losses to interruptions, overload or an exhausted retry budget count as
+    /// observed.
     pub expected_lost: f64,
-    /// The time during which some request of the group could have been lost, whatever its rate.
+    /// Total time at risk of dropping requests, independent of the request rate.
     pub exposed: Span,
     /// The longest time during which every request failed.
     pub longest_outage: Span,
-    /// Latency of the answered.
+    /// Latency of answered requests.
     pub latency: Latency,
 }
 
-/// Latency of answered requests, from the law of the app's service time (and not counted one by one); waiting in an
-/// app's queue and warming up are outside of it.
+/// Latency of answered requests, derived from the workload's service time distribution rather than measured. Excludes
+/// queueing and warm-up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Latency {
-    /// Half of them were quicker.
+    /// The median latency.
     pub p50: Span,
-    /// Ninety-nine in a hundred were quicker.
+    /// The 99th percentile latency.
     pub p99: Span,
-    /// The quantile that one of all the answered is expected to lie beyond.
+    /// Estimated maximum latency: the quantile that one answered request is expected to exceed.
     pub max: Span,
 }
 
 impl Ledger {
-    /// Lost requests of all causes.
+    /// Returns the number of lost requests across all causes.
     pub fn lost_in_all(&self) -> u64 {
         self.lost.iter().sum()
     }
-    /// Lost requests of one cause.
+    /// Returns the number of requests lost to one cause.
     pub fn lost_by(&self, loss: Loss) -> u64 {
         self.lost[loss as usize]
     }
-    /// Whether every request sent has become exactly one of answered, lost, given up, under way.
+    /// Whether `sent` equals the sum of answered, lost, abandoned and in-flight requests.
     pub fn is_balanced(&self) -> bool {
         self.sent == self.ok + self.lost_in_all() + self.abandoned + self.in_flight
     }

@@ -1,17 +1,24 @@
-//! Apps' processes and their users' requests.
+//! Simulates workload processes and the requests that clients send to them.
 //!
-//! Each user group's requests are settled per interval between changes that the group can see: nothing is an event
-//! per request, and the cost does not depend on the rate. What the pods' addresses answer (`Backends`), what the nodes'
-//! rules name (`Views`) and what the clients hold (`Pool`) change only between two settlings.
+//! Each client group's requests are *settled* (counted and assigned an outcome) once per interval between changes that
+//! affect the group. There is no event per request, so the cost does not depend on the request rate. Pod state
+//! (`Backends`), the nodes' kube-proxy rules (`Views`) and the clients' connections (`Pool`) change only between
+//! intervals.
 //!
-//! Exact, given the course of the cluster: groups of [`Connections::New`](crate::world::spec::Connections::New) with
-//! Poisson arrivals, cuts included. Approximate: constant arrivals (counts are exact, moments uniform within their
-//! interval), kept-alive pools (each request takes a slot at random; a slot filled within an interval counts as filled
-//! throughout where a cut asks; what a cut meets of a pool mostly busy has its mean and varies more), the time that a
-//! tier in front of an app takes for itself (its median), whom a tier's pod picks (chosen when the request is sent),
-//! stale connection tracking (held in expectation), a repeat after a cut (settled with the next interval), and service
-//! times that change while a request is under way (it keeps the one that it was sent with). Requests are held one by one
-//! where they change what others meet: queues and retry budgets.
+//! Given the cluster's history, results are exact for groups that use
+//! [`Connections::New`](crate::world::spec::Connections::New) with Poisson arrivals, including interrupted requests.
+//! The following are approximate:
+//!
+//! - Constant arrivals: counts are exact, but send times are uniform within their interval.
+//! - Keep-alive pools: each request takes a random slot. When requests are interrupted, a slot filled during an
+//!   interval counts as filled throughout. For a mostly busy pool, the number interrupted has the right mean but too
+//!   much variance.
+//! - A front tier (such as an ingress): its own latency is its median, and its backend is chosen at send time.
+//! - Stale conntrack entries: tracked as expected values.
+//! - A resend after an interruption: settled with the next interval.
+//! - Service times that change mid-request: the request keeps the distribution that it was sent with.
+//!
+//! Requests are simulated individually where they affect each other: with queues and retry budgets.
 
 mod arrivals;
 mod backends;
@@ -62,132 +69,132 @@ use crate::world::spec::{Place, Spec};
 use crate::world::store::{Phase, Revision};
 use crate::world::tables::serving::Serving;
 
-/// Inside apps and their clients.
+/// Timer events of workload processes and their clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TrafficEvent {
-    /// A process begins to listen.
+    /// A pod's process starts listening for connections.
     Listens {
         /// The pod.
         pod: PodId,
-        /// Which of the pod's processes; that of another is void.
+        /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
-    /// A process acts on SIGTERM.
+    /// A pod's process starts handling SIGTERM.
     Reacts {
         /// The pod.
         pod: PodId,
-        /// Which of the pod's processes.
+        /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
-    /// A draining process has told all its connections, and stops accepting.
+    /// A draining process has announced its shutdown on all connections and stops accepting new ones.
     Closes {
         /// The pod.
         pod: PodId,
-        /// Which of the pod's processes.
+        /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
     /// A process has answered its last request, and exits.
     Exits {
         /// The pod.
         pod: PodId,
-        /// Which of the pod's processes.
+        /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
-    /// A process has reached full speed.
+    /// A process finishes its warm-up period and serves at full speed.
     WarmedUp {
         /// The pod.
         pod: PodId,
-        /// Which of the pod's processes.
+        /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
-    /// A process of limited concurrency is done with one request.
+    /// A process with a concurrency limit finishes one request, which frees a worker.
     Frees {
         /// The pod.
         pod: PodId,
-        /// Which of the pod's processes.
+        /// The process generation within the pod. The event is ignored if that process has ended.
         process: u32,
     },
-    /// A group's rate changes.
+    /// A client group's request rate changes.
     RateTurns {
         /// The client group.
         group: GroupId,
     },
-    /// Processors that all hosts share may be at rest.
+    /// A period of contention on the CPUs shared by all hosts ends, unless it was extended.
     ProcessorsRest,
-    /// A node's nat table forwards to the first endpoint of an app.
+    /// kube-proxy commits a node's nat table, which starts forwarding to a Service's first endpoint.
     Forwards {
-        /// The machine.
+        /// The node whose nat table is committed.
         node: NodeId,
     },
-    /// A group begins or ceases to meet stale entries of connection tracking.
+    /// A client group's new connections start or stop hitting stale conntrack entries.
     StaleEnds {
         /// The client group.
         group: GroupId,
-        /// Only the newest alarm counts.
+        /// The timer generation. The event is ignored if the timer was set again since.
         generation: Generation,
     },
-    /// A request of a group whose requests are held one by one.
+    /// A client sends a request, in a group whose requests are simulated individually.
     Arrives {
-        /// Which group's.
+        /// The client group that sends the request.
         group: GroupId,
-        /// Only the newest alarm counts.
+        /// The timer generation. The event is ignored if the timer was set again since.
         generation: Generation,
     },
-    /// A request held by itself is answered.
+    /// The response to an individually simulated request reaches the client.
     Answered {
-        /// Which group's.
+        /// The client group that sent the request.
         group: GroupId,
-        /// Its place.
+        /// The request's index in the group's slab of open requests.
         call: u32,
-        /// Which use of that place.
+        /// The slab entry's generation. The event is ignored if the entry was freed since.
         generation: u32,
     },
-    /// A client gives up on a request held by itself.
+    /// An individually simulated request reaches the client's timeout.
     GivesUp {
-        /// Which group's.
+        /// The client group that sent the request.
         group: GroupId,
-        /// Its place.
+        /// The request's index in the group's slab of open requests.
         call: u32,
-        /// Which use of that place.
+        /// The slab entry's generation. The event is ignored if the entry was freed since.
         generation: u32,
     },
-    /// A request held by itself is tried again.
+    /// A client retries an individually simulated request.
     Retries {
-        /// Which group's.
+        /// The client group that sent the request.
         group: GroupId,
-        /// Its place.
+        /// The request's index in the group's slab of open requests.
         call: u32,
-        /// Which use of that place.
+        /// The slab entry's generation. The event is ignored if the entry was freed since.
         generation: u32,
     },
 }
 
-/// All apps' processes and all client groups.
+/// The traffic model: the state of all workload processes and client groups.
 #[derive(Clone, Debug)]
 pub struct Traffic {
     backends: Backends,
     views: Views,
     groups: IdVec<GroupId, Group>,
     ledgers: IdVec<GroupId, Ledger>,
-    /// The groups that ask an app.
+    /// For each workload, the client groups that send requests to it or through it.
     asking: Arc<IdVec<AppId, Vec<GroupId>>>,
-    /// The groups whose clients are an app's pods.
+    /// For each workload, the client groups that run in its pods.
     seated: Arc<IdVec<AppId, Vec<GroupId>>>,
     desks: Desks,
-    /// Apps whose processes do not listen when they start now.
+    /// Workloads whose newly started processes currently fail to listen (an injected fault).
     deaf: Vec<AppId>,
-    /// Machines that are short of processor.
+    /// Nodes that are CPU-starved, so their pods take twice as long per request.
     slow: Vec<NodeId>,
-    /// Until when processors that all hosts share are at work.
+    /// When the current contention on the CPUs shared by all hosts ends.
     works_until: Time,
-    /// Nobody will ask how long answers took.
+    /// Whether to skip computing latency percentiles at the end of the run.
     forgoes_latencies: bool,
 }
 
 impl Traffic {
-    /// The start of a run: every pod given serves, every node's rules follow the slices, connections stand.
+    /// Creates the initial state: running pods serve, node rules match the EndpointSlices, and connections are open.
     ///
-    /// Machines are nameless and in no pool until [`Traffic::name_node`] says otherwise.
+    /// Nodes have no name or node pool until [`Traffic::name_node`] is called.
     pub fn begin(ctx: &mut Ctx<'_>) -> Traffic {
         let mut backends = Backends::new(ctx);
         for pod in ctx.store.pods().ids() {
@@ -231,8 +238,8 @@ impl Traffic {
         traffic
     }
 
-    /// A machine's stable name, which draws are keyed by, and its pool. To be said of each machine once, when it is
-    /// launched, and of those that a run begins with right after [`Traffic::begin`].
+    /// Sets a node's node pool and its stable name, which keys random samples. Call this once per node: at launch, or
+    /// right after [`Traffic::begin`] for the initial nodes.
     pub fn name_node(&mut self, node: NodeId, name: Name, pool: Option<PoolId>, ctx: &mut Ctx<'_>) {
         self.backends.learn_machines(ctx);
         let stands = |id: &GroupId| match ctx.spec.groups[*id].place {
@@ -245,13 +252,13 @@ impl Traffic {
         self.refresh_at(Some(node), &groups, ctx);
     }
 
-    /// What became of each group's requests, settled up to the last change that the group could see; exposure and
-    /// latency are there after [`Traffic::finish`].
+    /// Returns each client group's request totals, up to the last change that affected the group. Time at risk and
+    /// latency are filled in by [`Traffic::finish`].
     pub fn ledgers(&self) -> &IdVec<GroupId, Ledger> {
         &self.ledgers
     }
 
-    /// One of its own events.
+    /// Handles a traffic timer event.
     pub fn step(&mut self, event: TrafficEvent, ctx: &mut Ctx<'_>) {
         match event {
             TrafficEvent::Listens { pod, process } if self.is(pod, process) => self.listens(pod, ctx),
@@ -296,38 +303,39 @@ impl Traffic {
         }
     }
 
-    /// A container's process was started.
+    /// Starts the pod's process after its container has started.
     pub fn container_started(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.start_process(pod, ctx);
     }
-    /// The process that has just started will never listen.
+    /// Cancels the pending start-up of the pod's new process, so it never listens.
     pub fn never_listens(&mut self, pod: PodId) {
         self.backends.pods[pod].count();
     }
-    /// The process gets SIGTERM.
+    /// Sends SIGTERM to the pod's process.
     pub fn sigterm(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.terminate(pod, ctx);
     }
-    /// The process is killed.
+    /// Kills the pod's process and resets its connections.
     pub fn sigkill(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.kill(pod, ctx);
     }
-    /// The pod's address is there (`true`) or falls silent.
+    /// Records that the pod's sandbox was created (`true`) or removed. Without a sandbox, packets to the pod are
+    /// dropped.
     pub fn sandbox(&mut self, pod: PodId, there: bool, ctx: &mut Ctx<'_>) {
         self.turn_sandbox(pod, there, ctx);
     }
-    /// A host's power or link has changed.
+    /// Applies a change in a node's power state or network link.
     pub fn host_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.turn_host(node, ctx);
     }
-    /// A node's rules have moved from one revision of the slices to another.
+    /// Applies a kube-proxy sync that moved a node's rules from EndpointSlice revision `from` to `to`.
     pub fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
         let apps = self.views.touched(node, from, to, ctx);
         if apps.is_empty() {
             return;
         }
         let groups = self.views.looking(node, &apps);
-        // A node's first rules bring a client, and with it another share for each of the others.
+        // A node's first sync adds a client, which changes every other client's share of the requests.
         self.settle_at((from != Revision(0)).then_some(node), &groups, ctx);
         if self.views.advance(node, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.machine_name(node).part(1), to.0);
@@ -349,7 +357,7 @@ impl Traffic {
         self.views.forward(node);
         self.refresh_at(Some(node), &groups, ctx);
     }
-    /// Processors that all hosts share are at work until then.
+    /// Marks the CPUs shared by all hosts as contended until `until`.
     pub fn processors_work(&mut self, until: Time, ctx: &mut Ctx<'_>) {
         if until <= self.works_until.max(ctx.now) {
             return;
@@ -358,19 +366,19 @@ impl Traffic {
         ctx.at(until, Event::Traffic(TrafficEvent::ProcessorsRest));
         self.turn_processors(true, ctx);
     }
-    /// Whether processors that all hosts share are at work.
+    /// Whether the CPUs shared by all hosts are contended.
     #[cfg(test)]
     fn processors_are_at_work(&self) -> bool {
         self.backends.works
     }
-    /// Where requests go is listed pod by pod. For tests: outcomes must be the same.
+    /// Disables the optimization for very large workloads, so that tests can check that it does not change outcomes.
     #[cfg(test)]
     pub fn lists_crowds(&mut self, ctx: &mut Ctx<'_>) {
         self.backends.lists = true;
         let all: Vec<GroupId> = self.groups.ids().collect();
         self.refresh(&all, ctx);
     }
-    /// Cluster DNS answers nobody from now on, or all again: who connects inside the cluster resolves a name first.
+    /// Starts or ends a cluster DNS outage. Clients inside the cluster need DNS for every new connection.
     pub fn set_dns(&mut self, answers: bool, ctx: &mut Ctx<'_>) {
         let inside = |id: &GroupId| match ctx.spec.groups[*id].place {
             Place::Pool(_) | Place::App(_) => true,
@@ -391,25 +399,24 @@ impl Traffic {
         self.backends.works = work;
         groups.iter().for_each(|id| self.groups[*id].follow_need(&self.backends, ctx));
     }
-    /// An ingress controller sends requests by another revision of the slices.
+    /// Moves ingress controller pod `front` to EndpointSlice revision `to`.
     pub fn routes_changed(&mut self, front: PodId, to: Revision, ctx: &mut Ctx<'_>) {
         let groups = self.views.passing(front);
         self.settle(&groups, ctx);
         self.views.reroute(front, to, ctx);
         self.refresh(&groups, ctx);
     }
-    /// An external load balancer's targets have changed.
+    /// Applies a change to the targets of the workload's external load balancer.
     pub fn targets_changed(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
         let groups = self.outside(app, ctx.spec);
         self.settle(&groups, ctx);
         self.refresh(&groups, ctx);
     }
-    /// Nobody will ask how long answers took, or how many are still to come at the end: both cost more than the rest of a
-    /// group's totals.
+    /// Skips computing latency percentiles and the final in-flight count, which cost more than all other totals.
     pub(crate) fn forgo_latencies(&mut self) {
         self.forgoes_latencies = true;
     }
-    /// The run ends: everything is settled up to now.
+    /// Settles all requests up to now and computes the final totals. Call this at the end of the run.
     pub fn finish(&mut self, ctx: &mut Ctx<'_>) {
         let all: Vec<GroupId> = self.groups.ids().collect();
         self.settle(&all, ctx);
@@ -422,16 +429,17 @@ impl Traffic {
             }
         }
     }
-    /// Whether requests are still to meet, or to leave, stale entries of connection tracking.
+    /// Whether any client will still start or stop hitting stale conntrack entries after `now`.
     pub(crate) fn meets_stale_entries(&self, now: Time) -> bool {
         self.groups.iter().any(|group| group.clients.iter().any(|client| client.stale.next_turn(now).is_some()))
     }
-    /// What the pods of a ReplicaSet answer users at the rates and shares of now; `None` if nothing.
+    /// Returns the current request rate, error rate and latency of a ReplicaSet's pods, or `None` if they get no
+    /// requests.
     pub fn served_by(&self, app: AppId, set: SetId, spec: &Spec) -> Option<Served> {
         let groups = self.asking[app].iter().map(|id| &self.groups[*id]);
         beyond::served(groups, set, &self.backends, spec)
     }
-    /// What the pod's address answers, as of now.
+    /// Returns how the pod's IP address currently responds to connections.
     pub fn serving(&self, pod: PodId) -> Serving {
         self.backends.pods.get(pod).map_or(Serving::Silent, |process| process.serving)
     }
@@ -468,7 +476,7 @@ impl Traffic {
             ctx.at(at, Event::Traffic(TrafficEvent::RateTurns { group: id }));
         }
     }
-    /// A pod is done with one request and takes the next that somebody still waits for.
+    /// Frees one of the pod's workers and starts the next queued request that has not timed out.
     fn frees(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(desk) = self.desks.get_mut(&pod) else { return };
         desk.busy = desk.busy.saturating_sub(1);

@@ -1,4 +1,4 @@
-//! What a client's new connections can meet, and with which shares.
+//! Endpoint selection: the possible outcomes of a client's new connection and their probabilities.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::world::messages::fact::Loss;
 use crate::world::spec::ExternalPolicy;
 use crate::world::tables::targets::Target;
 
-/// The way of a connection: through whose rules, or straight, to which pod.
+/// The route of a connection: the destination pod, and the node whose kube-proxy rules forward it (`None` if direct).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Path {
     pub(super) via: Option<NodeId>,
@@ -21,7 +21,7 @@ pub(super) struct Path {
 }
 
 impl Path {
-    /// Whether a load balancer leads here by this target.
+    /// Whether the path goes through this load balancer target.
     pub(super) fn is_by(&self, target: Target) -> bool {
         match target {
             Target::Node(node) => self.via == Some(node),
@@ -30,23 +30,23 @@ impl Path {
     }
 }
 
-/// Shares of new connections, by what they meet. All shares together are 1.
+/// The probabilities of each outcome of a new connection. They sum to 1.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Picks {
-    /// Served.
+    /// Paths on which the connection succeeds, with their probabilities.
     pub(super) good: Vec<(Path, f64)>,
-    /// Lost.
+    /// Ways in which the connection fails, with their probabilities.
     pub(super) bad: Vec<(Peril, f64)>,
 }
 
 impl Picks {
-    /// A client on a node, whose rules choose.
+    /// Computes the outcome probabilities for a client that connects through a node's kube-proxy rules.
     pub(super) fn from_node(node: NodeId, app: AppId, views: &Views, backends: &Backends) -> Picks {
         let mut picks = Picks::default();
         picks.follow_node(node, app, views, backends);
         picks
     }
-    /// The same in the room of these.
+    /// Like `from_node`, but overwrites `self` to reuse its allocations.
     pub(super) fn follow_node(&mut self, node: NodeId, app: AppId, views: &Views, backends: &Backends) {
         self.good.clear();
         self.bad.clear();
@@ -58,7 +58,8 @@ impl Picks {
             self.merge();
         }
     }
-    /// Clients outside, through the app's load balancer, who wait so long for an answer.
+    /// Computes the outcome probabilities for external clients that use the workload's load balancer. `patience` is
+    /// their request timeout.
     pub(super) fn from_outside(app: AppId, patience: Span, views: &Views, backends: &Backends, ctx: &Ctx<'_>) -> Picks {
         let mut picks = Picks::default();
         let targets = ctx.targets.of(app);
@@ -94,7 +95,7 @@ impl Picks {
         backends: &Backends,
     ) {
         let Some(view) = views.get(node, app).filter(|view| view.is_synced() && !view.is_between()) else {
-            // No rule takes the packet; it goes to an address that nobody has.
+            // No rule matches the packet, so it is sent to the unassigned Service IP and dropped.
             return self.bad.push(((None, Loss::BlackHole), share));
         };
         let set = |pod| backends.pods.get(pod).map_or(SetId(0), |process| process.set);
@@ -109,7 +110,8 @@ impl Picks {
                 view.spread(share, |_| true, set, &mut add);
                 Loss::NoEndpoint
             }
-            // kube-proxy drops what it may not forward: `externalTrafficPolicy: Local`, `pkg/proxy/iptables`.
+            // With `externalTrafficPolicy: Local` and no local endpoint, kube-proxy drops the packet:
+            // `pkg/proxy/iptables`.
             ExternalPolicy::Local => {
                 let is_here = |pod| backends.pods.get(pod).is_some_and(|process| process.node() == Some(node));
                 view.spread(share, is_here, set, &mut add);
@@ -138,7 +140,8 @@ impl Picks {
             same
         });
     }
-    /// As this, for attempts of which these shares meet stale entries of connection tracking, pod by pod.
+    /// Returns a copy adjusted for stale conntrack entries. `stale` gives the fraction of attempts misrouted to each
+    /// pod.
     pub(super) fn with_stale(&self, stale: &[(PodId, f64)], via: NodeId, backends: &Backends) -> Picks {
         let mut picks = self.clone();
         let mut met = 0.0;
@@ -158,24 +161,24 @@ impl Picks {
         picks.merge();
         picks
     }
-    /// The pods that nobody answers for, with their shares.
+    /// Returns the unresponsive pods, each with its probability of being selected.
     pub(super) fn holes(&self) -> Arc<[(PodId, f64)]> {
         let hole =
             |((pod, loss), part): &(Peril, f64)| pod.filter(|_| *loss == Loss::BlackHole).map(|pod| (pod, *part));
         self.bad.iter().filter_map(hole).collect()
     }
-    /// The share that is served.
+    /// Returns the probability that a new connection succeeds.
     pub(super) fn served(&self) -> f64 {
         if self.bad.is_empty() { 1.0 } else { self.good.iter().map(|(_, share)| share).sum() }
     }
-    /// The share that is served and leaves a connection that stays.
+    /// Returns the probability that a new connection succeeds and stays open, because its pod is not draining.
     pub(super) fn keeping(&self, backends: &Backends) -> f64 {
         if self.bad.is_empty() && self.good.iter().all(|(path, _)| !backends.is_announcing(path.pod)) {
             return if self.good.is_empty() { 0.0 } else { 1.0 };
         }
         self.good.iter().filter(|(path, _)| !backends.is_announcing(path.pod)).map(|(_, share)| share).sum()
     }
-    /// What a pick of this luck in [0, 1) meets.
+    /// Returns the outcome selected by `luck`, a uniform sample in [0, 1).
     pub(super) fn pick(&self, luck: f64) -> Result<Path, Peril> {
         let mut left = luck;
         for (path, share) in &self.good {
@@ -190,14 +193,14 @@ impl Picks {
             }
             left -= share;
         }
-        // The shares' sum fell short of 1 by rounding.
+        // Rounding left the probabilities summing to slightly less than 1.
         match (self.good.last(), self.bad.last()) {
             (Some((path, _)), _) => Ok(*path),
             (None, Some((peril, _))) => Err(*peril),
             (None, None) => Err((None, Loss::NoEndpoint)),
         }
     }
-    /// Whether a pod is among them.
+    /// Whether a new connection can be routed to the pod, successfully or not.
     pub(super) fn names(&self, pod: PodId) -> bool {
         self.good.iter().any(|(path, _)| path.pod == pod) || self.bad.iter().any(|((bad, _), _)| *bad == Some(pod))
     }

@@ -1,4 +1,4 @@
-//! An app's process: from its start over SIGTERM to its end, and what its connections see of it.
+//! The lifecycle of a workload's process, from start through SIGTERM to exit, and its effect on connections.
 
 use super::backends::{Life, Pace};
 use super::cuts::Blow;
@@ -15,11 +15,11 @@ use crate::world::spec::OnSigterm;
 use crate::world::tables::serving::Serving;
 use crate::world::tables::targets::Target;
 
-/// A process that waits for its connections to hear of the close looks no further ahead than this.
+/// Upper bound on how long a draining process waits to announce its shutdown on every connection.
 const LONGEST_WAIT: Span = Span::mins(60);
 
 impl Traffic {
-    /// A pod's process and address take a new state; first it does to its connections what it does.
+    /// Applies `blow` to the pod's connections, then moves its process and IP address to the new state.
     pub(super) fn turn_pod(&mut self, pod: PodId, life: Life, serving: Serving, blow: Option<Blow>, ctx: &mut Ctx<'_>) {
         let before = self.backends.pods[pod];
         let mut groups = self.concerned(pod, before.serving == Serving::Open || serving == Serving::Open);
@@ -48,7 +48,8 @@ impl Traffic {
         }
     }
 
-    /// A group suffers what a pod does to its connections; whether it has to look at the cluster anew afterwards.
+    /// Applies `blow` to one client group's connections to the pod. Returns whether the group needs a refresh
+    /// afterwards.
     fn suffers(&mut self, id: GroupId, pod: PodId, blow: Option<Blow>, ctx: &mut Ctx<'_>) -> bool {
         let group = &mut self.groups[id];
         let looks = !group.is_at_rest(ctx) || group.leads_to(pod);
@@ -58,7 +59,8 @@ impl Traffic {
         looks
     }
 
-    /// The groups that a change of a pod concerns: those that ask it, and as a client's seat those that stand in it.
+    /// Returns the client groups that send requests to the pod and, if `as_seat` is set, those that run in its
+    /// workload.
     fn concerned(&self, pod: PodId, as_seat: bool) -> Vec<GroupId> {
         let app = self.backends.app(pod);
         let mut groups = Vec::new();
@@ -73,7 +75,7 @@ impl Traffic {
         groups
     }
 
-    /// The process behind a silent address is gone; clients do not know.
+    /// Orphans the connections to an unreachable pod whose process has died, since clients cannot be notified.
     fn orphan(&mut self, pod: PodId) {
         let app = self.backends.app(pod);
         for id in &self.asking[app] {
@@ -97,7 +99,7 @@ impl Traffic {
         }
     }
 
-    /// A process comes to listen, in its own time from now.
+    /// Schedules the process to start listening after a sampled start-up time.
     fn starts_up(&mut self, pod: PodId, (name, number): (Name, u32), ctx: &mut Ctx<'_>) {
         let app = &ctx.spec.apps[self.backends.app(pod)];
         let mut draw = ctx.draw(Purpose::AppStart, name, u64::from(number));
@@ -105,7 +107,8 @@ impl Traffic {
         ctx.after(wait, Event::Traffic(TrafficEvent::Listens { pod, process: number }));
     }
 
-    /// Processes of an app that start from now on do not listen; or those that did not come to listen now.
+    /// Starts or ends a fault in which the workload's new processes do not listen. When it ends, stuck processes start
+    /// up.
     pub fn set_deaf(&mut self, app: AppId, deaf: bool, ctx: &mut Ctx<'_>) {
         self.deaf.retain(|other| *other != app);
         if deaf {
@@ -147,8 +150,8 @@ impl Traffic {
         process.set_pace(if slow { Pace::Slow } else { Pace::Warm });
     }
 
-    /// A machine is short of processor from now on, or no longer: its pods take twice as long for a request, as while
-    /// they warm up.
+    /// Marks a node as CPU-starved, or clears the mark. Its pods then take twice as long per request, as during
+    /// warm-up.
     pub fn set_slow(&mut self, node: NodeId, slow: bool, ctx: &mut Ctx<'_>) {
         self.slow.retain(|other| *other != node);
         if slow {
@@ -166,7 +169,7 @@ impl Traffic {
         }
     }
 
-    /// SIGTERM; the process acts on it after its reaction time.
+    /// Delivers SIGTERM. The process handles it after a sampled reaction time.
     pub(super) fn terminate(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.backends.learn_pod(pod, ctx);
         let process = self.backends.pods[pod];
@@ -199,7 +202,8 @@ impl Traffic {
         }
     }
 
-    /// Stops accepting, and exits when the last request is answered. Streams hold it until SIGKILL.
+    /// Stops accepting connections and schedules the exit after the last response. Open streams block the exit until
+    /// SIGKILL.
     pub(super) fn close(&mut self, pod: PodId, blow: Blow, ctx: &mut Ctx<'_>) {
         let (process, sort) = (self.backends.pods[pod], self.backends.sort(pod));
         let app = &ctx.spec.apps[sort.app];
@@ -220,7 +224,8 @@ impl Traffic {
         }
     }
 
-    /// The groups whose requests pass a pod on to others, and when the last of these is answered.
+    /// Returns the client groups that use the pod as a front tier, and the time until their last proxied request
+    /// completes.
     fn last_behind(&self, pod: PodId, ctx: &Ctx<'_>) -> (Vec<GroupId>, Span) {
         let (process, app) = (self.backends.pods[pod], self.backends.app(pod));
         let passes = |id: &&GroupId| self.groups[**id].tier.is_some() && self.groups[**id].app == app;
@@ -237,7 +242,7 @@ impl Traffic {
         (passing, last)
     }
 
-    /// Time to exit, unless somebody still waits at the desk.
+    /// Exits the process, or checks again later if a pod with a concurrency limit is still processing requests.
     pub(super) fn exits(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let process = self.backends.pods[pod];
         if self.desks.get(&pod).is_some_and(|desk| desk.busy > 0) {
@@ -277,7 +282,7 @@ impl Traffic {
         }
     }
 
-    /// A host's power or link is another than it was.
+    /// Applies a change in a node's power state or network link to its pods and clients.
     pub(super) fn turn_host(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.backends.learn_machines(ctx);
         let (before, now) = (self.backends.host(node), ctx.net.host(node));
@@ -318,8 +323,8 @@ impl Traffic {
         self.refresh(&concerned, ctx);
     }
 
-    /// The time after which every kept-alive connection to a pod has carried an answer, and with it the announcement:
-    /// the latest of as many exponential waits, in one draw.
+    /// Samples the time until every keep-alive connection to the pod has carried a response that announces the
+    /// shutdown. This is the maximum of one exponential wait per connection, computed from a single random sample.
     fn all_told_after(&self, pod: PodId, ctx: &Ctx<'_>) -> Span {
         let groups = self.asking[self.backends.app(pod)].iter().map(|id| &self.groups[*id]);
         let held: Vec<(u64, f64)> = groups.flat_map(|group| group.held(pod)).filter(|(_, rate)| *rate > 0.0).collect();
@@ -334,7 +339,8 @@ impl Traffic {
                 |(count, rate): &(u64, f64)| *count as f64 * libm::log(-libm::expm1(-rate * after.as_secs_f64()));
             held.iter().map(told).sum::<f64>() >= luck
         };
-        // It lies between what all would take at the highest rate, and at the lowest. Mostly they have one and the same.
+        // The result lies between the values for the highest and the lowest per-connection rate, which are usually
+        // equal.
         let connections: u64 = held.iter().map(|(count, _)| count).sum();
         let requests = -libm::log(-libm::expm1(luck / connections as f64));
         let bounds = held.iter().map(|(_, rate)| ((requests / rate * 1e9) as u64).min(LONGEST_WAIT.as_nanos() - 1));

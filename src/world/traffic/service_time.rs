@@ -1,24 +1,24 @@
-//! How long requests are under way: the law of the service time, and how many of them a moment finds open.
+//! Service time distributions, and the number of requests in flight at a given time.
 
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::spec::AppSpec;
 
-/// Beyond this share of requests a service time is taken to end: one in 10^12.
+/// Tail probability at which unbounded service time distributions are truncated.
 const LONGEST_SHARE: f64 = 1e-12;
-/// Standard deviations between the median and the 99th percentile of a normal law.
+/// The z-score of the 99th percentile of a normal distribution.
 const Z99: f64 = 2.326_347_874_040_841;
-/// Standard deviations that one request in 10^12 lies beyond.
+/// The z-score with a tail probability of 1e-12.
 const Z_LONGEST: f64 = 7.034_484_090_4;
 
-/// The service times of an app as its clients live them: cut off at their time-out.
+/// A workload's service time distribution, truncated at the client's timeout.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ServiceTime {
     dist: Dist,
-    /// 1, or 2 while the pod warms up, times what a flaw makes of it.
+    /// Service time multiplier: 1 normally or 2 during warm-up, times the slowdown of a faulty pod template.
     factor: u64,
     timeout: Span,
-    /// Passes before it begins, always.
+    /// Fixed delay before service starts, such as a front tier's latency.
     head: Span,
 }
 
@@ -26,51 +26,51 @@ impl ServiceTime {
     pub(super) fn new(dist: Dist, warm: bool, timeout: Span) -> ServiceTime {
         ServiceTime { dist, factor: if warm { 1 } else { 2 }, timeout, head: Span::ZERO }
     }
-    /// The same for a pod that takes so many times as long.
+    /// Returns the distribution for a pod that is slower by a factor of `times`.
     pub(super) fn slowed(self, times: u32) -> ServiceTime {
         ServiceTime { factor: self.factor * u64::from(times.max(1)), ..self }
     }
-    /// The same with a time before it, of a tier in front.
+    /// Returns the distribution with an added fixed delay, such as a front tier's latency.
     pub(super) fn delayed(self, head: Span) -> ServiceTime {
         ServiceTime { head: self.head + head, ..self }
     }
-    /// The same for clients that have waited for so long before.
+    /// Returns the distribution with the client's timeout reduced by `waited`.
     pub(super) fn after(self, waited: Span) -> ServiceTime {
         ServiceTime { timeout: self.timeout - waited.min(self.timeout), ..self }
     }
-    /// Longest time that a request is under way.
+    /// Returns the longest time that a request can be in flight.
     pub(super) fn longest(self) -> Span {
         let longest = longest(self.dist).as_nanos().saturating_mul(self.factor);
         longest.saturating_add(self.head.as_nanos()).min(self.timeout.as_nanos()).into_span()
     }
-    /// A typical time under way, for exposure.
+    /// Returns the median time in flight, which is used to compute time at risk.
     pub(super) fn typical(self) -> Span {
         (self.dist.median() * self.factor + self.head).min(self.timeout)
     }
-    /// The share of requests that take longer than the client waits; they are abandoned.
+    /// Returns the fraction of requests that exceed the client's timeout and are abandoned.
     pub(super) fn too_long(self) -> f64 {
         self.beyond(self.timeout)
     }
-    /// The mean time that a request is under way, in seconds.
+    /// Returns the mean time that a request is in flight, in seconds.
     pub(super) fn mean(self) -> f64 {
         self.rest_at(Span::ZERO) - self.rest_at(self.timeout)
     }
-    /// The share of requests that are under way for longer than `x`.
+    /// Returns the fraction of requests that are in flight for longer than `x`.
     pub(super) fn outlasts(self, x: Span) -> f64 {
         if x >= self.timeout { 0.0 } else { self.beyond(x) }
     }
-    /// The share of requests that take longer than `x`.
+    /// Returns the fraction of requests that take longer than `x`, ignoring the timeout.
     fn beyond(self, x: Span) -> f64 {
         if x < self.head { 1.0 } else { beyond(self.dist, (x - self.head).as_secs_f64() / self.factor as f64) }
     }
-    /// The integral of the share that takes longer than `u`, over all `u` from `x` on, in seconds.
+    /// Returns E(S - x)+ for service time S: the integral of P(S > u) for `u` from `x` to infinity, in seconds.
     fn rest_at(self, x: Span) -> f64 {
         let scale = self.factor as f64;
         let head = if x < self.head { (self.head - x).as_secs_f64() } else { 0.0 };
         head + rest(self.dist, (x.max(self.head) - self.head).as_secs_f64() / scale) * scale
     }
-    /// The integral of the share still under way over the ages from `from` to `to`, in seconds, among requests that
-    /// the client does not give up.
+    /// Integrates the probability that a request is still in flight over ages `from` to `to`, in seconds. Only requests
+    /// that finish within the timeout are considered.
     pub(super) fn under_way(self, from: Span, to: Span) -> f64 {
         let (from, to) = (from.min(self.timeout), to.min(self.timeout));
         if to <= from {
@@ -81,8 +81,8 @@ impl ServiceTime {
         let kept = open - given_up * (to - from).as_secs_f64();
         if given_up < 1.0 { (kept / (1.0 - given_up)).max(0.0) } else { 0.0 }
     }
-    /// The time after which the last of the requests under way is answered, when `rate` of them start in a second, as
-    /// the `luck`-quantile of its law: exp(-rate * E(S - x)+).
+    /// Samples the time until the last in-flight request completes, at `rate` requests per second. The result is the
+    /// `luck` quantile of the distribution function exp(-rate * E(S - x)+).
     pub(super) fn last_answer(self, rate: f64, luck: f64) -> Span {
         let open = |x: Span| rate * self.under_way(x, self.timeout);
         let wanted = -libm::log(luck.max(f64::MIN_POSITIVE));
@@ -96,7 +96,7 @@ impl ServiceTime {
         }
         Span::nanos(low)
     }
-    /// The `q`-quantile of answered requests' latency is below this.
+    /// Returns the `q` quantile of the latency, capped at the client's timeout.
     pub(super) fn quantile(self, q: f64) -> Span {
         let (mut low, mut high) = (0, self.longest().as_nanos());
         while low < high {
@@ -107,7 +107,7 @@ impl ServiceTime {
     }
 }
 
-/// The service times of an app by what its hosts' processors do: at rest, and at work.
+/// A workload's service time distributions without and with contention on the CPUs shared by all hosts.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ServiceTimes([ServiceTime; 2]);
 
@@ -116,29 +116,29 @@ impl ServiceTimes {
         let of = |works| ServiceTime::new(law(app, works), warm, timeout);
         ServiceTimes([of(false), of(true)])
     }
-    /// Of requests that were sent while processors were at work, or not.
+    /// Returns the distribution for requests sent with (`true`) or without CPU contention.
     pub(super) fn when(self, work: bool) -> ServiceTime {
         self.0[usize::from(work)]
     }
-    /// The same for a pod that takes so many times as long.
+    /// Returns the distributions for a pod that is slower by a factor of `times`.
     pub(super) fn slowed(self, times: u32) -> ServiceTimes {
         ServiceTimes(self.0.map(|time| time.slowed(times)))
     }
-    /// The same with a time before it, of a tier in front.
+    /// Returns the distributions with an added fixed delay, such as a front tier's latency.
     pub(super) fn delayed(self, head: Span) -> ServiceTimes {
         ServiceTimes(self.0.map(|time| time.delayed(head)))
     }
-    /// The same for clients that have waited for so long before.
+    /// Returns the distributions with the client's timeout reduced by `waited`.
     pub(super) fn after(self, waited: Span) -> ServiceTimes {
         ServiceTimes(self.0.map(|time| time.after(waited)))
     }
-    /// Longest time that a request is under way.
+    /// Returns the longest time that a request can be in flight, with or without CPU contention.
     pub(super) fn longest(self) -> Span {
         self.0[0].longest().max(self.0[1].longest())
     }
 }
 
-/// The law of an app's service times while its hosts' processors are at work, or not.
+/// Returns the workload's service time distribution with (`work`) or without CPU contention.
 pub(super) fn law(app: &AppSpec, work: bool) -> Dist {
     app.latency_busy.filter(|_| work).unwrap_or(app.latency)
 }
@@ -179,7 +179,7 @@ fn normal_cdf(z: f64) -> f64 {
     0.5 * libm::erfc(-z / std::f64::consts::SQRT_2)
 }
 
-/// P(S > x), x in seconds.
+/// Returns the probability that the service time exceeds `x` seconds.
 fn beyond(dist: Dist, x: f64) -> f64 {
     match dist {
         Dist::Fixed(span) => f64::from(u8::from(span.as_secs_f64() > x)),
@@ -213,7 +213,7 @@ fn beyond(dist: Dist, x: f64) -> f64 {
     }
 }
 
-/// E(S - x)+, the integral of P(S > u) from x on, in seconds.
+/// Returns E(S - x)+ for service time S: the integral of P(S > u) from `x` to infinity, in seconds.
 fn rest(dist: Dist, x: f64) -> f64 {
     match dist {
         Dist::Fixed(span) => (span.as_secs_f64() - x).max(0.0),
@@ -247,8 +247,8 @@ fn rest(dist: Dist, x: f64) -> f64 {
     }
 }
 
-/// The integral of `beyond` from `x` to the longest service time, by Simpson's rule over steps that grow with the
-/// square of their number, since the law is steepest at its start.
+/// Integrates `beyond` from `x` to the longest service time with Simpson's rule. The grid is quadratic, because the
+/// distribution is steepest at the start.
 fn by_simpson(dist: Dist, x: f64) -> f64 {
     const STEPS: u32 = 400;
     let length = longest(dist).as_secs_f64() - x;

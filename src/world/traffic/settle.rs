@@ -1,8 +1,8 @@
-//! Settling: what became of the requests of an interval in which nothing changed that the group can see.
+//! Settling: assigns outcomes to the requests of an interval in which nothing changed for the client group.
 //!
-//! Arrivals are counted, then split over the ways to be lost, each by one binomial draw in a fixed order; the rest is
-//! answered. With Poisson arrivals and picks that nobody's requests influence this is exact (marking of a Poisson
-//! process). Kept-alive slots out of order are played one by one, their number being small.
+//! Arrivals are counted and then split over the loss causes, with one binomial sample per cause in a fixed order. The
+//! remainder are answered. This is exact for Poisson arrivals if requests do not influence endpoint selection (marking
+//! of a Poisson process). Empty or unhealthy keep-alive slots are few, so they are simulated individually.
 
 use super::backends::Backends;
 use super::crowd::Shares;
@@ -18,44 +18,45 @@ use crate::world::messages::fact::{Fact, Loss};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Connections;
 
-/// Requests that are sent from `from` to `to`, each at a moment of its own.
+/// A batch of requests whose send times are spread between `from` and `to`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Flow {
     pub(super) from: Time,
     pub(super) to: Time,
     pub(super) count: u64,
-    /// How many on average over all luck.
+    /// The expected value of `count`.
     pub(super) mean: f64,
-    /// Tries left after this one.
+    /// Retries left after this attempt.
     pub(super) tries: u32,
-    /// Repeated by the client library, which is no try of its own.
+    /// Whether this is a transparent resend by the client library, which does not count as an attempt.
     pub(super) repeat: bool,
-    /// Sent while processors that all hosts share were at work.
+    /// Whether the requests were sent while the CPUs shared by all hosts were contended.
     pub(super) busy: bool,
 }
 
-/// Requests of a past interval that were answered, or are still under way.
+/// The requests of a past interval that are counted as answered but may still be in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Past {
     pub(super) flow: Flow,
-    /// Where they went.
+    /// How the requests were distributed over pods.
     pub(super) shares: Shares,
-    /// Clients that sent them.
+    /// Number of clients that sent the requests.
     pub(super) clients: usize,
-    /// The share of all of them that no cut has taken.
+    /// The fraction of the interval's requests that has not been interrupted.
     pub(super) left: f64,
 }
 
-/// The draws of one interval.
+/// The random streams used to settle one interval.
 struct Luck {
     outcomes: Draw,
     connections: Draw,
-    /// Only this node's clients are about to change.
+    /// If set, the upcoming change affects only the clients on this node.
     at: Option<NodeId>,
 }
 
 impl Group {
-    /// Settles what was sent up to now. With `at`, only what clients of this node meet is about to change.
+    /// Assigns outcomes to all requests sent up to now. If `at` is set, the upcoming change affects only that node's
+    /// clients.
     pub(super) fn settle(&mut self, at: Option<NodeId>, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let (from, to) = (self.settled, ctx.now);
         if to <= from {
@@ -70,7 +71,8 @@ impl Group {
         let tries = ctx.spec.groups[self.id].retries;
         let mut fresh = Flow { from, to, count: 0, mean: 0.0, tries, repeat: false, busy: backends.works };
         if self.manner == Manner::Calls {
-            // Calls are settled one by one; only where they went is kept.
+            // Individually simulated requests get their outcomes from events, so only record their distribution over
+            // pods.
             return self.keep(fresh);
         }
         self.interval += 1;
@@ -92,7 +94,7 @@ impl Group {
         }
     }
 
-    /// The part of some waiting retries that falls before `to`.
+    /// Removes and returns the next batch of retries that is due before `to`, splitting a batch if necessary.
     fn due_retry(&mut self, from: Time, to: Time, luck: &mut Luck) -> Option<Flow> {
         let place = self.retries.iter().position(|flow| flow.from < to)?;
         let whole = self.retries[place];
@@ -107,7 +109,7 @@ impl Group {
         Some(Flow { from: whole.from.max(from), to, count, mean, ..whole })
     }
 
-    /// What becomes of a flow.
+    /// Splits a batch of requests into lost, abandoned and answered, and updates the ledger.
     fn serve(&mut self, flow: Flow, luck: &mut Luck, backends: &Backends, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let lost = match ctx.spec.groups[self.id].connections {
             Connections::New if self.tally.is_safe() => Vec::new(),
@@ -145,7 +147,7 @@ impl Group {
         for seat in self.tally.restless() {
             let Ok(place) = self.place_of(seat) else { continue };
             let client = &mut self.clients[place];
-            // The hole's own entries count from the moment they are made.
+            // Conntrack entries created during this interval already affect it.
             client.leave_stale(flow, flow.mean * weight, seconds);
             let picks = client.picks_between(flow.from, flow.to, backends);
             classes.extend(picks.bad.iter().map(|(peril, part)| (*peril, part * weight)));
@@ -226,7 +228,7 @@ impl Group {
         lost
     }
 
-    /// Tries have failed: they are made again later, or their requests are lost.
+    /// Handles failed attempts: schedules a retry if any are left, and otherwise counts the requests as lost.
     pub(super) fn fail(&mut self, peril: Peril, flow: Flow, ledger: &mut Ledger, ctx: &mut Ctx<'_>) {
         let (spec, (pod, loss)) = (&ctx.spec.groups[self.id], peril);
         if flow.tries > 0 {
@@ -234,7 +236,7 @@ impl Group {
             ledger.in_flight += flow.count;
             let again =
                 Flow { from: flow.from + wait, to: flow.to + wait, tries: flow.tries - 1, repeat: false, ..flow };
-            // Failures of one interval are tried again together, whatever failed them.
+            // Failures from the same interval are retried as one batch, whatever their cause.
             let together = |flow: &&mut Flow| {
                 (flow.from, flow.to, flow.tries, flow.repeat) == (again.from, again.to, again.tries, again.repeat)
             };
@@ -252,7 +254,7 @@ impl Group {
         }
     }
 
-    /// Remembers a settled flow as long as some of it may be under way.
+    /// Records an answered batch of requests, which stays in `past` while any of them may be in flight.
     fn keep(&mut self, flow: Flow) {
         self.past.push_back(Past { flow, shares: self.shares.clone(), clients: self.clients.len(), left: 1.0 });
     }
@@ -262,7 +264,7 @@ impl Group {
         while self.past.front().is_some_and(is_over) {
             self.past.pop_front();
         }
-        // Only retries stand out of order.
+        // Intervals are in time order except for retries, so a full `retain` is rarely needed.
         if self.past.iter().any(is_over) {
             self.past.retain(|past| !is_over(past));
         }
@@ -270,16 +272,16 @@ impl Group {
             self.forget_stays(now);
         }
     }
-    /// The whole time of requests that a pod at the end answers, as this group lives it.
+    /// Returns the latency distributions of this group's requests to a backend pod, including the front tier.
     pub(super) fn whole_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
         self.service_times(pod, backends, ctx).delayed(self.head(ctx))
     }
-    /// Service times at a pod, as this group lives them.
+    /// Returns the pod's service time distributions, truncated at this group's timeout.
     pub(super) fn service_times(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> ServiceTimes {
         let (warm, slower) = (backends.pods[pod].is_warm(), backends.sort(pod).slower);
         ServiceTimes::new(&ctx.spec.apps[self.end()], warm, ctx.spec.groups[self.id].timeout).slowed(slower)
     }
-    /// The share of served requests that the clients give up.
+    /// Returns the fraction of served requests that exceed the client's timeout.
     fn too_long(&self, backends: &Backends, ctx: &Ctx<'_>) -> f64 {
         let given_up = self.given_up[usize::from(backends.works)];
         let of = |share: &Share| match backends.sort(share.pod).slower {
@@ -288,7 +290,7 @@ impl Group {
         };
         match &self.shares {
             Shares::Listed(shares) if shares.is_empty() => 0.0,
-            // All are of one speed, and together they are everything.
+            // Fast path: all pods run at full speed, and their shares sum to 1.
             Shares::Listed(_) | Shares::Even(_) if !backends.slowed && !backends.paced => given_up[usize::from(true)],
             Shares::Listed(shares) => shares.iter().map(of).sum::<f64>().min(1.0),
             Shares::Even(_) => self.shares_now().iter().map(of).sum::<f64>().min(1.0),
@@ -297,7 +299,7 @@ impl Group {
 }
 
 impl Client {
-    /// What its new connections leave in connection tracking, being so many in so many seconds.
+    /// Records the stale conntrack entries left by `tries` connection attempts made over `seconds`.
     fn leave_stale(&mut self, flow: &Flow, tries: f64, seconds: f64) {
         if self.seat.node().is_none() || seconds <= 0.0 {
             return;
@@ -306,7 +308,8 @@ impl Client {
     }
 }
 
-/// What nobody's requests lose on average: by the way of the loss alone, since no pod has to be named.
+/// Returns the expected losses of an interval with no actual requests. They are grouped by cause only, since no pod is
+/// reported.
 fn unlucky(classes: &[(Peril, f64)], mean: f64) -> Vec<(Peril, u64, f64)> {
     let mut sums = [0.0; Loss::ALL.len()];
     for ((_, loss), part) in classes {
@@ -316,11 +319,11 @@ fn unlucky(classes: &[(Peril, f64)], mean: f64) -> Vec<(Peril, u64, f64)> {
     lost.map(|(loss, sum)| ((None, loss), 0, mean * sum)).collect()
 }
 
-/// From a try until its client knows that it failed.
+/// Returns how long after an attempt the client notices that it failed.
 pub(super) fn notice_after(loss: Loss, timeout: Span) -> Span {
     match loss {
         Loss::BlackHole | Loss::Overload => timeout,
-        // Names are answered by SERVFAIL, or refused with the connection to a Service without endpoints.
+        // DNS failures are immediate: the query gets SERVFAIL, or is refused because the DNS Service has no endpoints.
         Loss::Dns
         | Loss::Refused
         | Loss::Reset

@@ -1,4 +1,4 @@
-//! Connections that a load balancer cuts: those through a target that is marked down, or was deregistered.
+//! Connections that a load balancer closes because their target is unhealthy or deregistered.
 
 use super::Traffic;
 use super::backends::Backends;
@@ -11,7 +11,7 @@ use crate::world::spec::{Place, Spec};
 use crate::world::tables::targets::Target;
 
 impl Traffic {
-    /// An app's load balancer cuts all connections through one of its targets.
+    /// Closes all connections through one target of the workload's load balancer.
     pub fn severed(&mut self, app: AppId, target: Target, ctx: &mut Ctx<'_>) {
         let groups = self.outside(app, ctx.spec);
         self.settle(&groups, ctx);
@@ -21,7 +21,7 @@ impl Traffic {
         self.refresh(&groups, ctx);
     }
 
-    /// The groups that come through an app's load balancer.
+    /// Returns the client groups that connect through the workload's load balancer.
     pub(super) fn outside(&self, app: AppId, spec: &Spec) -> Vec<GroupId> {
         let outside = |id: &GroupId| match spec.groups[*id].place {
             Place::Outside => true,

@@ -1,7 +1,6 @@
-//! What all clients of a group meet, added up: a change that one client sees costs that client's part alone.
+//! Sums the outcome probabilities of a group's clients incrementally, so a change to one client updates only its part.
 //!
-//! Parts are counted by their exact value, so that the sums depend neither on the order of changes nor on how many
-//! there were.
+//! Values are counted by their exact bit pattern, so the sums do not depend on the order or number of updates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,27 +14,28 @@ use crate::base::Time;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::Loss;
 
-/// One client's part.
+/// One client's contribution to its group's `Tally`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Part {
-    /// Where its answered requests go, in order.
+    /// The distribution of the client's answered requests over pods, sorted.
     flows: Vec<Flow>,
-    /// What its new connections meet that are lost, unless it is looked at each time.
+    /// The failure probabilities of the client's new connections. Empty if `restless` is set.
     bad: Vec<(Peril, f64)>,
-    /// The ways in which its requests can be lost.
+    /// The ways in which the client's requests can be lost.
     perils: Vec<Peril>,
-    /// All its requests fail.
+    /// Whether all of the client's requests fail.
     fails: bool,
-    /// Some of its new connections are served.
+    /// Whether any of the client's new connections can succeed.
     hopes: bool,
-    /// What it meets changes with each request or with time: it is looked at whenever requests are settled.
+    /// Whether the client's outcomes change with each request or over time, so it must be re-evaluated in every
+    /// interval.
     restless: bool,
-    /// It opens connections again, and none of its requests can be lost meanwhile: how many it has opened matters
-    /// only when something else changes for it.
+    /// Whether the client is reopening connections with no risk of losing a request. Its pool is then updated lazily,
+    /// only when another change affects it.
     pub(super) refills: bool,
 }
 
-/// The sum of all clients' parts.
+/// The summed outcome probabilities and loss risks of all clients in a group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tally {
     flows: Flows,
@@ -48,7 +48,7 @@ pub(super) struct Tally {
 }
 
 impl Part {
-    /// A client's part as things stand.
+    /// Computes a client's contribution from its current state.
     pub(super) fn of(client: &Client, manner: Manner, idempotent: bool, now: Time, backends: &Backends) -> Part {
         let holes = |((pod, loss), _): &(Peril, f64)| pod.is_some() && *loss == Loss::BlackHole;
         let from_node = client.seat.node().is_some();
@@ -71,7 +71,7 @@ impl Part {
     }
 }
 
-/// Where a client's answered requests go.
+/// Returns the distribution of a client's answered requests over pods, sorted.
 fn flows(client: &Client, backends: &Backends) -> Vec<Flow> {
     let target = |via| if client.seat == Seat::Outside { via } else { None };
     let picked = client.pool.picked();
@@ -86,10 +86,10 @@ fn flows(client: &Client, backends: &Backends) -> Vec<Flow> {
     flows
 }
 
-/// The ways in which a client's request, stream or next opening of a connection can be lost.
+/// Returns the ways in which a client's request, stream or next connection attempt can be lost.
 fn perils(client: &Client, streams: bool, idempotent: bool, now: Time, backends: &Backends) -> Vec<Peril> {
     let mut perils = Vec::new();
-    // A stream that meets a closed door is opened elsewhere, as long as there is an elsewhere.
+    // A stream that fails to connect is opened on another pod, so it is at risk only if no pod is reachable.
     if !streams || client.picks.good.is_empty() {
         perils.extend(client.picks.bad.iter().map(|(peril, _)| *peril));
     }
@@ -111,14 +111,14 @@ fn perils(client: &Client, streams: bool, idempotent: bool, now: Time, backends:
             Answer::Silent => perils.push((Some(pod), Loss::BlackHole)),
         }
     }
-    // Each source is in order already, and this sort keeps what is.
+    // Each source is already sorted, and the stable sort is fast on sorted runs.
     perils.sort_by_key(order);
     perils.dedup();
     perils
 }
 
 impl Tally {
-    /// A client's part is another than it was.
+    /// Replaces one client's contribution.
     pub(super) fn replace(&mut self, seat: Seat, old: &Part, new: &Part) {
         if old != new {
             self.flows.replace(&old.flows, &new.flows);
@@ -142,7 +142,7 @@ impl Tally {
             self.refilling.insert(seat);
         }
     }
-    /// A client with this part is gone.
+    /// Removes a client's contribution.
     pub(super) fn remove(&mut self, seat: Seat, part: &Part) {
         self.flows.replace(&part.flows, &[]);
         self.subtract(seat, part);
@@ -164,20 +164,20 @@ impl Tally {
         }
     }
 
-    /// Whether every pool stays as it is, whatever is sent.
+    /// Whether no client's state can change as a result of sending requests.
     pub(super) fn is_at_rest(&self) -> bool {
         self.restless.is_empty() && self.refilling.is_empty()
     }
-    /// Whether no new connection can be lost.
+    /// Whether no new connection can fail.
     pub(super) fn is_safe(&self) -> bool {
         self.bad.is_empty() && self.restless.is_empty()
     }
-    /// The clients that are looked at each time, in order.
+    /// Returns the clients that must be re-evaluated in every interval, sorted.
     #[inline]
     pub(super) fn restless(&self) -> Vec<Seat> {
         if self.restless.is_empty() { Vec::new() } else { self.restless.iter().copied().collect() }
     }
-    /// Of the clients that open connections again those on a node, or all.
+    /// Returns the clients that are reopening connections and are affected by a change on node `at` (`None`: anywhere).
     pub(super) fn refilling(&self, at: Option<NodeId>) -> Vec<Seat> {
         let due = |seat: &Seat| seat.minds(at);
         match at {
@@ -186,23 +186,23 @@ impl Tally {
             Some(_) | None => self.refilling.iter().copied().filter(due).collect(),
         }
     }
-    /// What the other clients' new connections meet that are lost: client by client, added up.
+    /// Returns the connection failure probabilities, summed over all clients except the `restless` ones.
     pub(super) fn bad(&self) -> impl Iterator<Item = (Peril, f64)> + '_ {
         self.bad.iter().map(|((peril, share), count)| (*peril, f64::from_bits(*share) * *count as f64))
     }
-    /// The ways in which a request can be lost.
+    /// Returns the ways in which any client's request can be lost.
     pub(super) fn perils(&self) -> Vec<Peril> {
         if self.perils.is_empty() { Vec::new() } else { self.perils.keys().copied().collect() }
     }
-    /// Whether so many clients are all whose requests all fail.
+    /// Whether every request fails for all `clients` clients. Returns `false` if there are none.
     pub(super) fn all_fail(&self, clients: usize) -> bool {
         clients > 0 && self.failing == clients
     }
-    /// Whether some client's new connections are served.
+    /// Whether any client's new connections can succeed.
     pub(super) fn hopes(&self) -> bool {
         self.hopeful > 0
     }
-    /// Where answered requests go, by target and pod; all parts together are 1.
+    /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
     pub(super) fn shares(&mut self) -> Arc<[Share]> {
         self.flows.shares()
     }

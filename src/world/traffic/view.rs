@@ -1,4 +1,4 @@
-//! Which pods each node's kernel rules name for each app that somebody asks through it.
+//! The endpoints in each node's kube-proxy rules and each ingress controller's routes, for workloads that have clients.
 
 use std::collections::BTreeMap;
 
@@ -9,31 +9,32 @@ use crate::world::ids::{AppId, GroupId, NodeId, PodId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::store::{Endpoint, Revision};
 
-/// The rules of all nodes that user traffic passes.
+/// The kube-proxy rules and ingress routes that client traffic passes through.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Views {
-    /// Each node's, in the order of their apps.
+    /// Each node's kube-proxy rules, sorted by workload.
     rules: BTreeMap<NodeId, Vec<Kept>>,
-    /// What the routers of a tier's pods send requests by.
+    /// The routing table of each router pod (such as an ingress controller) for each backend workload.
     routes: BTreeMap<(PodId, AppId), View>,
-    /// The groups whose requests pass them.
+    /// The client groups that use each entry of `routes`.
     passing: BTreeMap<(PodId, AppId), Vec<GroupId>>,
-    /// The revision of the slices that each router follows.
+    /// The EndpointSlice revision that each router pod has applied.
     follows: BTreeMap<PodId, Revision>,
 }
 
-/// Rules that are kept, and for whom.
+/// One node's tracked rules for one workload, and the client groups that use them.
 #[derive(Clone, Debug)]
 struct Kept {
     app: AppId,
     view: View,
-    /// The groups that look at them, so that no other group's intervals end when they change.
+    /// The client groups that use these rules. A rule change ends only these groups' intervals.
     askers: Vec<GroupId>,
-    /// The last sync changed nothing of where the node's own new connections go.
+    /// Whether the last sync left the destinations of the node's own new connections unchanged.
     same_picks: bool,
 }
 
-/// Where an app's rules stand among those of a node, or would. A node that asks all apps has each at its number.
+/// Returns the index of the workload's rules, or their insertion point. Tries the workload's ID as the index first,
+/// which succeeds on nodes that track every workload.
 fn place(rules: &[Kept], app: AppId) -> Result<usize, usize> {
     match rules.get(app.index()) {
         Some(kept) if kept.app == app => Ok(app.index()),
@@ -41,38 +42,37 @@ fn place(rules: &[Kept], app: AppId) -> Result<usize, usize> {
     }
 }
 
-/// One node's rules for one app.
+/// The endpoints that one node's kube-proxy rules, or one router, has for one workload.
 #[derive(Clone, Debug, Default)]
 pub(super) struct View {
-    /// Listed endpoints, by pod.
+    /// The endpoints, sorted by pod.
     endpoints: Vec<(PodId, Endpoint)>,
-    /// The node has rules at all.
+    /// Whether the rules have been programmed at least once.
     synced: bool,
-    /// Without a ready endpoint, terminating ones are used.
+    /// Whether terminating endpoints are used when no endpoint is ready.
     falls_back: bool,
-    /// No longer refused and not yet forwarded: see [`NAT_AFTER_FILTER`].
+    /// Whether the reject rule is gone but the forwarding rule is not yet in place: see [`NAT_AFTER_FILTER`].
     between: bool,
-    /// A traffic router's rule: the pods of this set get this percentage.
+    /// A weighted traffic split: the pods of this ReplicaSet get this percentage.
     weight: Option<(SetId, u32)>,
 }
 
-/// From the commit of the filter table, where the rule goes that refuses connections to a Service without endpoints, to
-/// that of the nat table, where the first endpoint comes. kube-proxy gives both tables to one `iptables-restore`,
-/// filter first, and each is committed by itself (`pkg/proxy/iptables/proxier.go`, syncProxyRules). A connection that
-/// is opened in between leaves for an address that nobody has. Estimate: such a restore takes 10 to 20 ms.
+/// Delay between committing the filter table, which removes the reject rule of a Service without endpoints, and
+/// committing the nat table, which adds the first endpoint. kube-proxy passes both tables to one `iptables-restore`,
+/// filter first, and each is committed separately (`pkg/proxy/iptables/proxier.go`, syncProxyRules). A connection
+/// opened in between is black-holed. Estimate: such a restore takes 10 to 20 ms.
 pub(super) const NAT_AFTER_FILTER: Dist = Dist::Uniform { low: Span::millis(4), high: Span::millis(12) };
 
 impl View {
-    /// Whether the node has rules at all.
+    /// Whether the rules have been programmed at least once.
     pub(super) fn is_synced(&self) -> bool {
         self.synced
     }
-    /// How many endpoints are listed.
+    /// Returns the number of endpoints, including terminating ones.
     pub(super) fn len(&self) -> usize {
         self.endpoints.len()
     }
-    /// Tells the pods that new connections are spread over, and how many of `share` each gets; with `local`, those of this
-    /// kind only.
+    /// Divides `share` among the eligible endpoints and calls `tell` with each pod's portion. `local` filters the pods.
     pub(super) fn spread(
         &self,
         share: f64,
@@ -98,8 +98,8 @@ impl View {
             tell(pod, even);
         }
     }
-    /// The pods that are picked from evenly, and the share of new connections that comes to each such side: both sides
-    /// of a router's weight, or all. A side without a pod leaves its share to the other.
+    /// Returns each side of a weighted traffic split as `(fraction of new connections, pods)`, or a single side without
+    /// a split. A side with no pods yields its fraction to the other.
     pub(super) fn sides(&self, local: impl Fn(PodId) -> bool, set: impl Fn(PodId) -> SetId) -> Vec<(f64, Vec<PodId>)> {
         let pods = self.pods(local);
         let (inside, outside, percent) = match self.weight {
@@ -119,7 +119,7 @@ impl View {
         };
         [side(percent, inside), side(100 - percent, outside)].into_iter().flatten().collect()
     }
-    /// The pods that new connections are spread over; with `local`, those of this kind only.
+    /// Returns the pods that can receive new connections, among those that `local` accepts.
     fn pods(&self, local: impl Fn(PodId) -> bool) -> Vec<PodId> {
         let of = |wanted: Endpoint| {
             let kind = self.endpoints.iter().filter(move |(_, endpoint)| *endpoint == wanted);
@@ -132,12 +132,12 @@ impl View {
     pub(super) fn is_even(&self) -> bool {
         self.synced && !self.between && self.weight.is_none()
     }
-    /// Whether a pod is a ready endpoint here.
+    /// Whether the pod is a ready endpoint in these rules.
     pub(super) fn names(&self, pod: PodId) -> bool {
         let place = self.endpoints.binary_search_by_key(&pod, |(pod, _)| *pod);
         place.is_ok_and(|place| self.endpoints[place].1 == Endpoint::Ready)
     }
-    /// Whether the rules neither refuse nor forward new connections.
+    /// Whether kube-proxy is between its filter and nat commits, so new connections are neither rejected nor forwarded.
     pub(super) fn is_between(&self) -> bool {
         self.between
     }
@@ -162,11 +162,11 @@ impl View {
 }
 
 impl Views {
-    /// The rules of a node for an app, if they are kept.
+    /// Returns the node's rules for the workload, if they are tracked.
     pub(super) fn get(&self, node: NodeId, app: AppId) -> Option<&View> {
         self.kept(node, app).map(|kept| &kept.view)
     }
-    /// Keeps the rules of a node for an app from now on, for this group.
+    /// Starts tracking the node's rules for the workload, subscribes `group` to them and returns them.
     pub(super) fn want(&mut self, node: NodeId, app: AppId, group: GroupId, ctx: &Ctx<'_>) -> &View {
         let rules = self.rules.entry(node).or_default();
         let at = place(rules, app).unwrap_or_else(|at| {
@@ -187,11 +187,11 @@ impl Views {
         }
         &kept.view
     }
-    /// What a router sends requests for an app by, if it is kept.
+    /// Returns a router pod's routes to the workload, if they are tracked.
     pub(super) fn routes(&self, front: PodId, app: AppId) -> Option<&View> {
         self.routes.get(&(front, app))
     }
-    /// Keeps what a router sends requests for an app by from now on, for this group.
+    /// Starts tracking a router pod's routes to the workload and subscribes `group` to them.
     pub(super) fn want_routes(&mut self, front: PodId, app: AppId, group: GroupId, ctx: &Ctx<'_>) {
         let passing = self.passing.entry((front, app)).or_default();
         if let Err(place) = passing.binary_search(&group) {
@@ -200,7 +200,7 @@ impl Views {
         let follows = self.follows.get(&front).copied().unwrap_or(Revision(0));
         self.routes.entry((front, app)).or_insert_with(|| routes_anew(app, follows, ctx));
     }
-    /// The groups whose requests pass a router.
+    /// Returns the client groups whose requests pass through the router pod.
     pub(super) fn passing(&self, front: PodId) -> Vec<GroupId> {
         let all = self.passing.range((front, AppId(0))..=(front, AppId(u32::MAX)));
         let mut groups: Vec<GroupId> = all.flat_map(|(_, groups)| groups.iter().copied()).collect();
@@ -208,7 +208,7 @@ impl Views {
         groups.dedup();
         groups
     }
-    /// A router follows another revision of the slices.
+    /// Updates a router pod's routes to EndpointSlice revision `to`.
     pub(super) fn reroute(&mut self, front: PodId, to: Revision, ctx: &Ctx<'_>) {
         let from = self.follows.insert(front, to).unwrap_or(Revision(0));
         let resumes = from != Revision(0) && ctx.store.touched(from, to).is_some();
@@ -224,11 +224,11 @@ impl Views {
             }
         }
     }
-    /// A kernel's rules end with its machine's power; what it has afterwards is read anew.
+    /// Discards the rules of a node that has lost power. They are rebuilt when next needed.
     pub(super) fn forget(&mut self, node: NodeId) {
         self.rules.remove(&node);
     }
-    /// The groups that look at a node's rules for one of these apps.
+    /// Returns the client groups that use the node's rules for any of `apps`.
     pub(super) fn looking(&self, node: NodeId, apps: &[AppId]) -> Vec<GroupId> {
         if let [app] = apps {
             return self.kept(node, *app).map_or_else(Vec::new, |kept| kept.askers.clone());
@@ -239,7 +239,7 @@ impl Views {
         groups.dedup();
         groups
     }
-    /// The apps whose rules on this node change when it moves from one revision of the slices to another.
+    /// Returns the tracked workloads whose rules on the node change between EndpointSlice revisions `from` and `to`.
     pub(super) fn touched(&self, node: NodeId, from: Revision, to: Revision, ctx: &Ctx<'_>) -> Vec<AppId> {
         let mut apps: Vec<AppId> = if from == Revision(0) {
             self.of(node).iter().map(|kept| kept.app).collect()
@@ -253,14 +253,16 @@ impl Views {
         apps.dedup();
         apps
     }
-    /// A node's rules move from one revision of the slices to another. Whether an app has its first endpoint with it.
+    /// Updates the node's rules from EndpointSlice revision `from` to `to`. Returns whether any workload gains its
+    /// first endpoint.
     pub(super) fn advance(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &Ctx<'_>) -> bool {
         let Some(rules) = self.rules.get_mut(&node) else { return false };
         if from == Revision(0) {
             rules.iter_mut().for_each(|kept| (kept.view, kept.same_picks) = (anew(node, kept.app, to, ctx), false));
             return false;
         }
-        // Whether each app's rules refused before; what one sync changes, it changes at once.
+        // Record whether each workload's rules rejected connections before this sync, which applies all its changes at
+        // once.
         let mut refused: Vec<(usize, bool)> = Vec::new();
         for pod in ctx.store.endpoints_touched(from, to) {
             let Ok(at) = place(rules, ctx.store.pods().app(pod)) else { continue };
@@ -283,15 +285,15 @@ impl Views {
         }
         first
     }
-    /// Whether the last sync of a node's rules for an app left its own new connections going where they went.
+    /// Whether the last sync left the destinations of the node's new connections to the workload unchanged.
     pub(super) fn has_same_picks(&self, node: NodeId, app: AppId) -> bool {
         self.kept(node, app).is_some_and(|kept| kept.same_picks)
     }
-    /// The apps whose rules on this node neither refuse nor forward.
+    /// Returns the workloads whose rules on the node are between the filter and nat commits.
     pub(super) fn between(&self, node: NodeId) -> Vec<AppId> {
         self.of(node).iter().filter(|kept| kept.view.between).map(|kept| kept.app).collect()
     }
-    /// A node's nat table has followed its filter table.
+    /// Records that the node's nat table has been committed, so its rules forward connections.
     pub(super) fn forward(&mut self, node: NodeId) {
         self.rules.get_mut(&node).into_iter().flatten().for_each(|kept| kept.view.between = false);
     }
@@ -304,12 +306,12 @@ impl Views {
     }
 }
 
-/// A kube-proxy is of its node's version.
+/// Whether the node's kube-proxy falls back to terminating endpoints. kube-proxy has the same version as its node.
 fn falls_back(node: NodeId, ctx: &Ctx<'_>) -> bool {
     Behaviour::of(ctx.store.nodes().now(node).version).terminating_endpoints
 }
 
-/// What a router that follows a revision has of an app: ready endpoints only.
+/// Builds a router's view of the workload at a revision. Routers use only ready endpoints.
 fn routes_anew(app: AppId, at: Revision, ctx: &Ctx<'_>) -> View {
     let weight = weight(app, at, ctx);
     let synced = at != Revision(0);
@@ -320,7 +322,7 @@ fn routes_anew(app: AppId, at: Revision, ctx: &Ctx<'_>) -> View {
     view
 }
 
-/// What a router's rule for an app says at a revision.
+/// Returns the workload's weighted traffic split at a revision, as `(ReplicaSet, percentage)`.
 fn weight(app: AppId, at: Revision, ctx: &Ctx<'_>) -> Option<(SetId, u32)> {
     ctx.store.routes().at(app, at).and_then(|route| route.weight)
 }

@@ -1,4 +1,4 @@
-//! Counts per interval against requests held one by one, on the same course of the cluster.
+//! Checks that per-interval counts agree with individually simulated requests for the same cluster history.
 
 use super::scene::{Scene, at, kept, one_group, rate, sigterm_is};
 use crate::base::Span;
@@ -9,7 +9,7 @@ use crate::world::spec::{Arrivals, Connections, OnSigterm, Settling, Spec};
 
 const SEEDS: u32 = 300;
 
-/// Mean and variance of losses by refusal, reset and black hole, and of requests sent.
+/// Returns the mean and variance, over `seeds`, of refused, reset, black-holed and sent requests.
 fn moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
     let mut sums = [(0.0, 0.0); 4];
     let count = f64::from(seeds.end - seeds.start);
@@ -27,14 +27,14 @@ fn moments(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
     sums.map(|(sum, squares)| (sum / count, (squares - sum * sum / count) / (count - 1.0)))
 }
 
-/// In the means of what happens and in the variances.
+/// Asserts that both simulation modes agree in means and variances.
 fn agree(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
     compare(true, change);
 }
 
-/// Where counts vary more than requests do. At equal gaps: counts place the arrivals of an interval independently of
-/// each other. In a pool most of whose connections are busy: counts draw a pod's share of the connections and then its
-/// requests, while one connection carries one request at a time.
+/// Asserts that both simulation modes agree in means only, for cases where per-interval counts have more variance. With
+/// evenly spaced arrivals, counts treat send times as independent. With a mostly busy pool, counts ignore that a
+/// connection carries one request at a time.
 fn agree_in_means(change: impl Fn(&mut Spec, &mut crate::world::spec::GroupSpec)) {
     compare(false, change);
 }
@@ -53,12 +53,12 @@ fn compare(variances: bool, change: impl Fn(&mut Spec, &mut crate::world::spec::
     for (place, (one, other)) in counts.into_iter().zip(calls).enumerate() {
         let error = libm::sqrt((one.1 + other.1) / f64::from(SEEDS));
         let z = (one.0 - other.0) / error.max(1e-9);
-        // 24 comparisons of means in six settings: 3.5 deviations are a false alarm once in 90.
+        // With 24 comparisons of means across six settings, a limit of 3.5 standard errors gives one false alarm in 90.
         assert!(z.abs() < 3.5, "means of {place}: {one:?} against {other:?}, z = {z}");
         if !variances {
             continue;
         }
-        // The variance of a Poisson count's variance: (1/mean + 2)/(n-1), doubled for tails that are heavier.
+        // The relative variance of a Poisson sample's variance is (1/mean + 2)/(n-1). It is doubled for heavier tails.
         let ratio = one.1.max(0.05) / other.1.max(0.05);
         let of_one = |mean: f64| 1.0 / mean.max(0.05) + 2.0;
         let wide = 3.5 * libm::sqrt(2.0 * (of_one(one.0) + of_one(other.0)) / f64::from(SEEDS));

@@ -1,4 +1,4 @@
-//! Conservation under any history.
+//! Property test: every request is accounted for after any sequence of events.
 
 use proptest::prelude::*;
 
@@ -101,7 +101,7 @@ fn play(scene: &mut Scene, now: u64, act: Act) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: cases(96), failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// The scene checks the balance of every ledger after every step.
+    /// `Scene` also checks that every ledger is balanced after each step.
     #[test]
     fn no_request_is_lost_from_the_books(spec in specs(), acts in acts(), seed in any::<u64>()) {
         let mut scene = Scene::new(spec, seed, 3);

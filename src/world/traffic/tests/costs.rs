@@ -1,4 +1,4 @@
-//! Cost follows change, not rate.
+//! Checks that simulation cost depends on the number of cluster changes and not on the request rate.
 
 use super::scene::{Scene, kept, one_group, rate, sigterm_is};
 use crate::base::{Rate, Ratio, Span};
@@ -38,7 +38,7 @@ fn an_app_without_changes_costs_nothing_at_any_rate() {
         assert_eq!((scene.steps, scene.fake.out.queue.pushed()), (0, 0));
         let ledger = scene.finish(3_600_000);
         assert_eq!((ledger.lost_in_all(), ledger.abandoned), (0, 0));
-        // In flight: 1,000,000 a second for 5.5 ms, within five deviations.
+        // Expect 1,000,000 requests per second times 5.5 ms in flight, within five standard deviations.
         assert!(ledger.in_flight.abs_diff(5_500) < 375, "{}", ledger.in_flight);
         assert_eq!(ledger.attempts, ledger.sent);
     }
@@ -48,7 +48,7 @@ fn an_app_without_changes_costs_nothing_at_any_rate() {
 fn a_change_that_a_group_cannot_see_settles_nothing() {
     let mut scene = Scene::new(one_group(|_, _| {}), 1, 4);
     let sent = |scene: &Scene| scene.traffic.ledgers().iter().map(|ledger| ledger.sent).sum::<u64>();
-    // A pod that starts is in nobody's rules.
+    // A pod that has just started is not yet in any node's rules.
     scene.new_pod(0, 20_000);
     scene.run(30_000);
     assert_eq!(sent(&scene), 0);
@@ -66,7 +66,7 @@ fn a_wave_costs_sixteen_events_a_period_and_a_step_one() {
     let mut scene = Scene::new(spec, 1, 4);
     let ledger = scene.finish(16 * 60_000 - 1);
     assert_eq!(scene.steps, 15 + 1);
-    // 90 s at 100 a second and the rest at 200, but for what the wave adds in the first 90 s.
+    // Expect 90 s at 100 requests per second and the rest at 200. The tolerance covers the wave during the first 90 s.
     assert!(ledger.sent.abs_diff(100 * 90 + 200 * 870) < 1_500, "{}", ledger.sent);
 }
 

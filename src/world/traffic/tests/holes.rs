@@ -1,4 +1,4 @@
-//! Silence, what it leaves behind, and streams.
+//! Tests of black holes, the stale conntrack entries that they leave, and streams.
 
 use super::scene::{Scene, kept, one_group, rate, sigterm_is};
 use crate::base::Span;
@@ -7,7 +7,7 @@ use crate::world::messages::fact::Loss;
 use crate::world::spec::{Connections, OnSigterm};
 use crate::world::store::Endpoint;
 
-/// A worker's link is cut at 10 s, and its pod leaves the rules 38 s later.
+/// Cuts a worker's network link at 10 s and removes its pod from the client's rules 38 s later.
 fn cut_link(scene: &mut Scene) {
     let (pod, node) = (scene.pods[0], scene.workers[0]);
     scene.link(node, false, 10_000);
@@ -16,7 +16,7 @@ fn cut_link(scene: &mut Scene) {
 }
 
 fn lost_so_far(scene: &mut Scene, millis: u64) -> (u64, u64) {
-    // A rate step settles without changing anything.
+    // A rate-change event forces the requests to be settled without changing anything else.
     scene.run(millis);
     let group = crate::world::traffic::TrafficEvent::RateTurns { group: GroupId(0) };
     scene.act(millis, |traffic, ctx| traffic.step(group, ctx));
@@ -26,16 +26,16 @@ fn lost_so_far(scene: &mut Scene, millis: u64) -> (u64, u64) {
 
 #[test]
 fn stale_connection_tracking_fails_about_a_tenth_of_new_connections_after_a_black_hole() {
-    // As measured with a cut link: 100 new connections a second, a third of them into the hole for 38 s; from 40 s to
-    // 70 s after the cut, 7 to 13 % of all failed.
+    // Reproduces a measurement with a cut link: 100 new connections per second, a third of them black-holed for 38 s.
+    // From 40 s to 70 s after the cut, 7 to 13% of all connections failed.
     let mut scene = Scene::new(one_group(|_, _| {}), 5, 3);
     cut_link(&mut scene);
     let before = lost_so_far(&mut scene, 50_000);
     let after = lost_so_far(&mut scene, 80_000);
     let share = (after.0 - before.0) as f64 / (after.1 - before.1) as f64;
     assert!((0.07..=0.13).contains(&share), "{share}");
-    // The client goes round its ports in 31.4 s: entries are met for the third and last time 94 s after they were made,
-    // and with that the exposure is over.
+    // The client cycles through its source ports in 31.4 s. Entries are hit for the third and last time 94 s after
+    // their creation, which ends the time at risk.
     let ended = lost_so_far(&mut scene, 168_001).0;
     let ledger = scene.finish(300_000);
     assert_eq!(ledger.lost_in_all(), ended);
@@ -55,7 +55,7 @@ fn kept_alive_connections_into_silence_cost_one_request_each() {
     scene.program(9_000);
     scene.link(node, false, 10_000);
     let ledger = scene.finish(60_000);
-    // Some of 20 connections, and a few requests under way.
+    // At most the 20 pooled connections, plus a few in-flight requests.
     let lost = ledger.lost_by(Loss::BlackHole);
     assert!((1..=20 + 15).contains(&lost), "{lost}");
     assert_eq!(ledger.lost_in_all(), lost);

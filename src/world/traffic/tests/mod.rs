@@ -1,4 +1,4 @@
-//! Claims about users' requests, on a small stage.
+//! Tests of the traffic model on a small fake cluster.
 
 mod agreement;
 mod balance;

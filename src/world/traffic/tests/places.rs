@@ -1,4 +1,4 @@
-//! Where clients stand and what their rules say.
+//! Tests of client locations, kube-proxy rules and load balancer targets.
 
 use super::scene::{Scene, apply, kept, one_group};
 use crate::base::{Span, Version};
@@ -57,7 +57,7 @@ fn a_service_without_endpoints_refuses_at_once() {
     scene.program(12_000);
     let ledger = scene.finish(20_000);
     assert_eq!(ledger.lost_by(Loss::NoEndpoint), 200);
-    // Between the commits of two tables for 4 to 12 ms more: one request or two.
+    // The 4 to 12 ms between the filter and nat commits lose up to two more requests.
     assert!(ledger.lost_in_all() <= 202 && ledger.lost_by(Loss::BlackHole) + 200 == ledger.lost_in_all());
     assert_eq!(ledger.exposed, ledger.longest_outage);
     assert!((4..=12).contains(&(ledger.exposed - Span::secs(2)).as_nanos().div_ceil(1_000_000)), "{}", ledger.exposed);
@@ -96,7 +96,7 @@ fn a_node_without_a_pod_of_its_own_drops_under_the_local_policy() {
         scene.finish(10_000).lost_by(Loss::BlackHole)
     };
     assert_eq!(lost(ExternalPolicy::Cluster), 0);
-    // Half of 1000: within five deviations.
+    // Expect half of the 1000 requests, within five standard deviations.
     assert!(lost(ExternalPolicy::Local).abs_diff(500) < 80);
 }
 
@@ -134,11 +134,11 @@ fn clients_in_pods_of_an_app_come_and_go_with_them() {
     front.name = "front".to_owned();
     spec.apps.push(front);
     let mut scene = Scene::new(spec, 2, 2);
-    // Its first pod listens from 10.5 s on, and is killed at 20.5 s; nobody asks before and after.
+    // The client pod listens from 10.5 s and is killed at 20.5 s. No requests are sent outside that period.
     let front = scene.start_pod(SetId(1), 0, 10_000);
     scene.act(20_500, |traffic, ctx| traffic.sigkill(front, ctx));
     let ledger = scene.finish(40_000);
     assert_eq!((ledger.sent, ledger.lost_in_all()), (1_000, 0));
-    // What it had asked for in the last 5.5 ms nobody waits for.
+    // Requests sent in the last 5.5 ms before the kill are abandoned.
     assert!(ledger.abandoned <= 3 && ledger.in_flight == 0, "{ledger:?}");
 }

@@ -1,4 +1,4 @@
-//! Hosts that share processors: what requests notice of container runtimes at work.
+//! Tests of hosts that share CPUs: how container runtime activity affects requests.
 
 use super::scene::{Scene, at, one_group, rate, sigterm_is};
 use crate::base::Span;
@@ -11,7 +11,7 @@ use crate::world::testkit::ms;
 
 const SEEDS: u64 = 400;
 
-/// 200 requests a second at equal gaps, 5 ms each, and `busy` while processors are at work.
+/// Builds a spec with 200 evenly spaced requests per second that take 5 ms each, or `busy` under CPU contention.
 fn spec(busy: Option<Dist>, change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
     one_group(|spec, group| {
         sigterm_is(spec, OnSigterm::Exit);
@@ -23,8 +23,8 @@ fn spec(busy: Option<Dist>, change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> S
     })
 }
 
-/// Mean cut and refused requests of one pod of four that exits at 10 s. Processors work from `lead` ms before until
-/// 10.4 s; the client's rules follow after 50 ms.
+/// Returns the mean numbers of reset and refused requests when one of four pods exits at 10 s. CPUs are contended from
+/// `lead` ms before the exit until 10.4 s, and the client's rules are updated after 50 ms.
 fn losses(spec: &Spec, lead: u64) -> (f64, f64) {
     let (mut cut, mut refused) = (0, 0);
     for seed in 0..SEEDS {
@@ -42,7 +42,8 @@ fn losses(spec: &Spec, lead: u64) -> (f64, f64) {
 
 #[test]
 fn an_exit_cuts_as_many_requests_as_were_sent_since_processors_are_at_work_or_as_their_time_holds() {
-    // A quarter of 200 a second, for 5 ms and the network; sent within 30 ms; within the 50 ms that one takes.
+    // The pod gets 50 requests per second. Those in flight were sent in the last 5 ms (no contention), 30 ms (the lead
+    // time) or 50 ms (the contended service time).
     let busy = spec(Some(ms(50)), |_, _| {});
     for (lead, expected) in [(0, 0.25), (30, 1.5), (200, 2.5)] {
         let (cut, _) = losses(&busy, lead);

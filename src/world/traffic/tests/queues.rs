@@ -1,4 +1,4 @@
-//! Requests that wait for each other, and retries.
+//! Tests of request queues and retries.
 
 use super::scene::{Scene, one_group, rate, sigterm_is};
 use crate::base::{Ratio, Span};
@@ -19,11 +19,11 @@ fn an_app_that_is_asked_for_too_much_answers_too_late_and_so_hardly_anybody() {
         let mut scene = Scene::new(spec, 4, 1);
         scene.finish(30_000)
     };
-    // Two at a time, a tenth of a second each: 20 a second.
+    // Capacity is 20 requests per second: two at a time, 100 ms each.
     let (easy, hard) = (run(19), run(40));
     assert_eq!(easy.lost_in_all(), 0);
     assert_eq!(hard.lost_in_all(), hard.lost_by(Loss::Overload));
-    // The queue grows until its head has waited for the whole time-out; from then on all work is for nobody.
+    // The queue grows until the wait reaches the client's timeout. From then on, every response is too late.
     assert!(hard.ok < 120 && hard.lost_in_all() > 1_000, "{hard:?}");
 }
 
@@ -42,7 +42,8 @@ fn a_retry_finds_another_pod_three_times_in_four() {
             (ledger.lost_in_all(), ledger.attempts - ledger.sent)
         };
         let (once, twice) = (lost(0), lost(1));
-        // 2000/s x 200.5 ms / 4 = 100 failed tries, and a quarter of the 95 % of them that are repeated in time.
+        // 2000/s x 200.5 ms / 4 = 100 failed attempts. 95% are retried before the rules change, and a quarter of those
+        // fail.
         assert!(once.0.abs_diff(100) < 50 && once.1 == 0, "{settling:?} {once:?}");
         assert!(twice.0.abs_diff(24) < 25 && twice.1.abs_diff(100) < 50, "{settling:?} {twice:?}");
     }

@@ -1,4 +1,4 @@
-//! The race of a listener's close against the removal of its address, where theory knows the answer.
+//! Checks the race between a listener closing and its endpoint's removal against a closed-form result.
 
 use super::scene::{Scene, one_group, rate, sigterm_is};
 use crate::base::{Name, Span};
@@ -11,9 +11,8 @@ use crate::world::store::Endpoint;
 const CLOSE: Span = Span::millis(5_000);
 const REMOVAL: Span = Span::millis(15_000);
 
-/// A pod gets SIGTERM at once and reacts after an exponential time; the client's rules follow after another. Every
-/// trial is a scene and a seed of its own. The mean count of refused requests and the half width of its 99.99 %
-/// interval.
+/// Returns the mean number of refused requests and the half-width of its 99.99% confidence interval. In each trial,
+/// with its own seed, the pod's exit and the rule update follow SIGTERM after independent exponential delays.
 fn refused(trials: u64) -> (f64, f64) {
     let spec = one_group(|spec, group| {
         sigterm_is(spec, OnSigterm::Exit);
@@ -29,7 +28,7 @@ fn refused(trials: u64) -> (f64, f64) {
         scene.endpoint(pod, Endpoint::Absent);
         scene.act(1_000, |traffic, ctx| traffic.sigterm(pod, ctx));
         let lag = removal.sample(&mut Draws::new(trial, 1).at(0, Name::new("removal"), 0));
-        // The scene's clock knows whole milliseconds.
+        // `Scene` takes times in whole milliseconds.
         let lag = (lag.as_nanos() + 500_000) / 1_000_000;
         scene.program(1_000 + lag);
         let ledger = scene.finish(1_000 + lag);
@@ -43,8 +42,8 @@ fn refused(trials: u64) -> (f64, f64) {
     (mean, normal_quantile(0.999_95) * deviation)
 }
 
-/// Half of 2 requests a second go to the pod. The rules lag behind the listener with probability c / (c + r), and
-/// then by an exponential time of rate r.
+/// Returns the expected number of refused requests. The pod gets one request per second. The rule update comes after
+/// the close with probability c / (c + r), and then lags by an exponential time with rate r.
 fn expected() -> f64 {
     let [c, r] = [CLOSE, REMOVAL].map(|mean| 1.0 / mean.as_secs_f64());
     c / (r * (c + r))

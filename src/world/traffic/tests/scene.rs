@@ -1,4 +1,5 @@
-//! A fake with pods, one client node, and traffic; the other components' parts are played by hand.
+//! Test fixture: a fake cluster with pods, one client node and the traffic model. Tests stand in for all other
+//! components.
 
 use crate::base::{IdVec, Name, Rate, Span, Time};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, SetId};
@@ -21,7 +22,7 @@ pub(super) struct Scene {
     pub(super) steps: u64,
 }
 
-/// The small spec with one group, of New connections at 100 a second.
+/// Returns the small test spec with one client group that opens 100 new connections per second, modified by `change`.
 pub(super) fn one_group(change: impl FnOnce(&mut Spec, &mut GroupSpec)) -> Spec {
     let mut spec = small_spec();
     let mut group = spec.groups[GroupId(0)].clone();
@@ -49,7 +50,7 @@ pub(super) fn at(millis: u64) -> Time {
 }
 
 impl Scene {
-    /// `replicas` pods, ready, on as many workers, and one client node whose rules name them all.
+    /// Creates `replicas` ready pods, one per worker, and a client node whose rules include all of them.
     pub(super) fn new(spec: Spec, seed: u64, replicas: usize) -> Scene {
         let mut fake = FakeCluster::new(spec, seed);
         let mut nodes: Vec<NodeId> = (0..=replicas).map(|_| add_machine(&mut fake)).collect();
@@ -94,7 +95,7 @@ impl Scene {
             assert!(ledger.is_balanced(), "{ledger:?}");
         }
     }
-    /// Steps all events up to this moment.
+    /// Processes all events up to `millis`.
     pub(super) fn run(&mut self, millis: u64) {
         while self.fake.out.queue.next_time().is_some_and(|next| next <= at(millis)) {
             let popped = self.fake.out.queue.pop().expect("there is a next one");
@@ -109,7 +110,7 @@ impl Scene {
     pub(super) fn endpoint(&mut self, pod: PodId, endpoint: Endpoint) {
         apply(&mut self.fake, &Change::Endpoints { app: AppId(0), pods: vec![(pod, endpoint)] });
     }
-    /// The client's kernel follows the slices from `millis` on.
+    /// Syncs the client node's rules with the EndpointSlices at `millis`.
     pub(super) fn program(&mut self, millis: u64) {
         self.program_node(self.client, millis);
     }
@@ -119,14 +120,14 @@ impl Scene {
         self.fake.rules.set(node, to);
         self.act(millis, |traffic, ctx| traffic.rules_changed(node, from, to, ctx));
     }
-    /// One more pod, which is ready but in nobody's rules yet.
+    /// Adds a pod that is a ready endpoint but is not yet in any node's rules.
     pub(super) fn new_pod(&mut self, worker: usize, millis: u64) -> PodId {
         self.run(millis);
         let pod = self.start_pod(SetId(0), worker, millis);
         self.endpoint(pod, Endpoint::Ready);
         pod
     }
-    /// One more pod of a ReplicaSet starts.
+    /// Creates a pod of the ReplicaSet on a worker and starts its container.
     pub(super) fn start_pod(&mut self, set: SetId, worker: usize, millis: u64) -> PodId {
         self.run(millis);
         let pod = add_pod(&mut self.fake, set, self.workers[worker]);
@@ -136,7 +137,7 @@ impl Scene {
         });
         pod
     }
-    /// A link goes down or comes back.
+    /// Cuts or restores a node's network link.
     pub(super) fn link(&mut self, node: NodeId, linked: bool, millis: u64) {
         self.run(millis);
         self.fake.net.host_mut(node).linked = linked;
@@ -151,8 +152,8 @@ impl Scene {
         self.act(millis, |traffic, ctx| traffic.finish(ctx));
         self.traffic.ledgers()[GroupId(0)].clone()
     }
-    /// The first pod is deleted at 10 s without a preStop: SIGTERM at once, the sandbox goes 200 ms after the exit,
-    /// the client's rules follow after `lag` ms.
+    /// Deletes the first pod at 10 s without a preStop hook. SIGTERM is immediate, the sandbox is removed 200 ms after
+    /// the exit, and the client's rules are updated after `lag` ms.
     pub(super) fn delete_first(&mut self, lag: u64) {
         let pod = self.pods[0];
         self.endpoint(pod, Endpoint::Absent);

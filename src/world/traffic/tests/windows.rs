@@ -1,4 +1,4 @@
-//! The race between a pod that stops and the rules that still name it.
+//! Tests of the race between a pod stopping and its removal from the kube-proxy rules.
 
 use super::scene::{Scene, kept, one_group, rate, sigterm_is};
 use crate::base::Span;
@@ -30,9 +30,9 @@ fn without_pre_stop_an_exit_loses_by_refusal_reset_and_black_hole_in_their_windo
             *sum += ledger.lost_by(loss);
         }
     }
-    // 100 a second at the pod: refused from 5 ms to 205 ms and half a millisecond on the wire before, reset those in
-    // the 5 ms of their service, in a black hole from 205 ms to 1 s. Nobody meets its stale entries yet: at 400 a second
-    // the client goes round its ports in 7.8 s. Five standard deviations each.
+    // The pod gets 100 requests per second. They are refused from 5 ms to 205 ms (plus 0.5 ms in transit), reset if in
+    // their 5 ms of service, and black-holed from 205 ms to 1 s. Stale conntrack entries are not hit yet, because a
+    // source port cycle takes 7.8 s at 400 per second. Each tolerance is five standard deviations.
     let near = |lost: u64, a_run: f64| {
         let mean = a_run * SEEDS as f64;
         assert!((lost as f64 - mean).abs() < 5.0 * libm::sqrt(mean), "{lost} for {mean}");
@@ -117,12 +117,12 @@ fn requests_that_may_not_be_repeated_lose_the_race_for_one_network_delay() {
     for seed in 0..40 {
         let ledger = run(100_000, seed);
         assert_eq!(ledger.lost_in_all(), ledger.lost_by(Loss::Reset));
-        // Exposed for the network's delay, unless no connection went to the pod.
+        // The time at risk is one network delay, or zero if no connection went to the pod.
         assert!(ledger.exposed == Span::micros(500) || ledger.exposed.is_zero());
         lost += ledger.lost_in_all();
         expected += ledger.expected_lost;
     }
-    // A quarter of the connections on average: 100,000/s x 0.5 ms x 1/4 = 12.5 a run.
+    // The pod has a quarter of the connections on average: 100,000/s x 0.5 ms x 1/4 = 12.5 lost requests per run.
     assert!((expected / 40.0 - 12.5).abs() < 3.0, "{expected}");
     assert!((lost as f64 - expected).abs() < 5.0 * libm::sqrt(expected), "{lost} for {expected}");
 }
@@ -161,7 +161,7 @@ fn exposure_does_not_depend_on_the_rate() {
         });
         run(spec, 3, 150).0.exposed
     };
-    // From the exit's cut backward 5.5 ms, and forward until the rules follow at 150 ms.
+    // The time at risk runs from 5.5 ms before the exit until the rules are updated at 150 ms.
     assert_eq!(exposed(1), Span::micros(150_500));
     assert_eq!(exposed(1_000_000), exposed(1));
     let holed = |per_sec| {
@@ -171,7 +171,7 @@ fn exposure_does_not_depend_on_the_rate() {
         });
         run(spec, 3, 1_000).0.exposed
     };
-    // What a hole has left in connection tracking is met only by who goes round all its ports meanwhile.
+    // Stale conntrack entries are hit only if the client cycles through all source ports before they expire.
     assert!(holed(1) < Span::secs(2) && holed(1_000_000) > Span::secs(40), "{} {}", holed(1), holed(1_000_000));
 }
 
@@ -212,10 +212,10 @@ fn connections_between_the_last_refusal_and_the_first_endpoint_go_to_an_address_
         scene.new_pod(0, 1_200);
         scene.program(2_000);
         let ledger = scene.finish(2_500);
-        // 4 to 12 ms of 10,000 a second.
+        // The 4 to 12 ms between the filter and nat commits black-hole 40 to 120 requests at 10,000 per second.
         let (hole, nobody) = (ledger.lost_by(Loss::BlackHole), ledger.lost_by(Loss::NoEndpoint));
         assert!((25..=150).contains(&hole) && (9_600..=10_400).contains(&nobody), "{settling:?}: {hole}, {nobody}");
-        // The second endpoint changes a table that forwards already.
+        // Adding a second endpoint loses nothing, because the nat table already forwards.
         scene.new_pod(0, 2_600);
         scene.program(3_000);
         assert_eq!(scene.finish(3_500).lost_by(Loss::BlackHole), hole);
