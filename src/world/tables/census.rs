@@ -1,22 +1,23 @@
-//! Which machines the cloud has where. Tools ask that at every step, and a fleet has too many to look at each.
+//! An index of cloud instances by node group and slot. Upgrade tools query it at every step, so a scan would be too
+//! slow.
 
 use crate::base::{IdSet, IdVec};
 use crate::world::ids::{NodeId, PoolId};
 
-/// All machines ever launched, by group and place.
+/// All instances ever launched, indexed by node group and by slot (position in the group).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Census {
-    /// Those that run and are not detached: of the masters, and of each worker group.
+    /// Running, non-detached control-plane instances. `workers` holds the same for each worker node group.
     masters: IdSet<NodeId>,
     workers: IdVec<PoolId, IdSet<NodeId>>,
-    /// For each place's number, the newest machine that has it in any group.
+    /// For each slot number, the newest instance with that slot in any node group.
     newest: Vec<Option<NodeId>>,
-    /// For each machine, the one that was the newest there before it.
+    /// For each instance, the previous instance with the same slot number. Forms a linked list.
     before: IdVec<NodeId, Option<NodeId>>,
 }
 
 impl Census {
-    /// The next machine; `None` for a pool stands for the masters.
+    /// Records the next instance. A `pool` of `None` means the control plane.
     pub(crate) fn add(&mut self, pool: Option<PoolId>, slot: u32, is_member: bool) {
         let slot = slot as usize;
         self.newest.resize(self.newest.len().max(slot + 1), None);
@@ -25,22 +26,22 @@ impl Census {
         self.group_mut(pool).set(node, is_member);
     }
 
-    /// A machine is detached, or told to go.
+    /// Removes an instance from its node group because it was detached or is terminating.
     pub(crate) fn leaves(&mut self, pool: Option<PoolId>, node: NodeId) {
         self.group_mut(pool).set(node, false);
     }
 
-    /// The machines of a group that run and are not detached, in order.
+    /// Returns the node group's running, non-detached instances in ID order.
     pub(crate) fn members(&self, pool: Option<PoolId>) -> impl Iterator<Item = NodeId> {
         self.group(pool).into_iter().flat_map(IdSet::iter)
     }
 
-    /// How many those are.
+    /// Returns the number of running, non-detached instances in the node group.
     pub(crate) fn size(&self, pool: Option<PoolId>) -> u32 {
         self.group(pool).map_or(0, IdSet::count)
     }
 
-    /// The machines of any group that ever had a place of this number, the newest first.
+    /// Returns all instances of any node group that ever had this slot number, newest first.
     pub(crate) fn in_slot(&self, slot: u32) -> impl Iterator<Item = NodeId> {
         std::iter::successors(self.newest.get(slot as usize).copied().flatten(), |node| self.before[*node])
     }

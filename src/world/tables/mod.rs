@@ -1,4 +1,5 @@
-//! What components share as it is now, without a message: who is linked, what an address answers, who has heard what.
+//! Shared state that components read directly, without messages: network links, pod serving state, watch cursors and
+//! more.
 
 pub(crate) mod census;
 pub mod network;

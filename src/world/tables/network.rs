@@ -1,51 +1,51 @@
-//! Hosts and links: who is on, who can be reached.
+//! The power and network link state of every host.
 
 use crate::base::IdVec;
 use crate::world::ids::NodeId;
 
-/// A host's state, as the wire sees it.
+/// A host's power and network state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Host {
-    /// Power is on and the kernel runs.
+    /// Whether the host is powered on and its kernel is running.
     pub powered: bool,
-    /// The link is up.
+    /// Whether the host's network link is up.
     pub linked: bool,
-    /// Its etcd member and the others may reach each other (the peers' port).
+    /// Whether the host's etcd member can communicate with the other members on the peer port.
     pub peers: bool,
 }
 
-/// All hosts.
+/// The state of all hosts, and cluster-wide network partitions.
 #[derive(Clone, Debug, Default)]
 pub struct Network {
     hosts: IdVec<NodeId, Host>,
-    /// Clients cannot reach API servers.
+    /// Whether a partition separates API clients from the API servers.
     pub api_cut: bool,
-    /// API servers cannot reach etcd.
+    /// Whether a partition separates the API servers from etcd.
     pub etcd_cut: bool,
 }
 
 impl Network {
-    /// Adds a host.
+    /// Adds a host with working network links and returns its ID.
     pub fn add(&mut self, powered: bool) -> NodeId {
         self.hosts.push(Host { powered, linked: true, peers: true })
     }
-    /// Whether packets reach the host.
+    /// Whether the host is reachable: powered on and with its link up.
     pub fn reaches(&self, node: NodeId) -> bool {
         self.hosts[node].powered && self.hosts[node].linked
     }
-    /// The host.
+    /// Returns the host's power and network state.
     pub fn host(&self, node: NodeId) -> Host {
         self.hosts[node]
     }
-    /// The host, to change it.
+    /// Returns the host's power and network state for modification.
     pub fn host_mut(&mut self, node: NodeId) -> &mut Host {
         &mut self.hosts[node]
     }
-    /// Number of hosts ever.
+    /// Returns the number of hosts ever added, including terminated ones.
     pub fn len(&self) -> usize {
         self.hosts.len()
     }
-    /// Whether there is none.
+    /// Whether no host has been added.
     pub fn is_empty(&self) -> bool {
         self.hosts.is_empty()
     }

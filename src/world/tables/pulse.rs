@@ -1,4 +1,4 @@
-//! Heartbeats without events: when each node's lease was last renewed follows from phase and period.
+//! Node heartbeats without events: each node's last lease renewal is computed from its phase and the renewal period.
 
 use crate::base::{IdSet, IdVec, Span, Time};
 use crate::world::ids::NodeId;
@@ -7,18 +7,18 @@ use crate::world::ids::NodeId;
 /// Source: kubelet `pkg/kubelet/kubelet.go`, `component-helpers/apimachinery/lease`.
 pub const LEASE_RENEW: Span = Span::secs(10);
 
-/// The renewals of one node's lease.
+/// The renewal schedule of one node's lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pulse {
-    /// Renewals fall on `phase + k * LEASE_RENEW`.
+    /// Renewals happen at `phase + k * LEASE_RENEW`.
     pub phase: Time,
-    /// Whether they go on.
+    /// Whether the kubelet is currently renewing the lease.
     pub beating: bool,
-    /// While beating: no renewal before this counts. Otherwise: the last renewal.
+    /// While `beating`, a lower bound on the last renewal time. Otherwise, the time of the last renewal.
     pub mark: Time,
 }
 
-/// The renewals of all nodes' leases.
+/// The lease renewal schedules of all nodes.
 #[derive(Clone, Debug, Default)]
 pub struct Pulses {
     nodes: IdVec<NodeId, Pulse>,
@@ -26,11 +26,11 @@ pub struct Pulses {
 }
 
 impl Pulses {
-    /// Adds a machine whose renewals have not begun.
+    /// Adds a node that is not yet renewing its lease, and returns its ID.
     pub fn add(&mut self, phase: Time) -> NodeId {
         self.nodes.push(Pulse { phase, beating: false, mark: Time::ZERO })
     }
-    /// Renewals go on, or stop, from `now`.
+    /// Starts or stops the node's lease renewals at `now`.
     pub fn set(&mut self, node: NodeId, beating: bool, now: Time) {
         let last = self.last(node, now);
         let pulse = &mut self.nodes[node];
@@ -39,23 +39,23 @@ impl Pulses {
             self.beating.set(node, beating);
         }
     }
-    /// A renewal that is a write of its own was stored.
+    /// Records a lease renewal that was simulated as an explicit API write.
     pub fn renewed(&mut self, node: NodeId, now: Time) {
         self.nodes[node].mark = now;
     }
-    /// Whether renewals go on.
+    /// Whether the node is currently renewing its lease.
     pub fn is_beating(&self, node: NodeId) -> bool {
         self.nodes[node].beating
     }
-    /// The nodes whose renewals go on.
+    /// Returns the nodes that are currently renewing their leases.
     pub(crate) fn beating(&self) -> &IdSet<NodeId> {
         &self.beating
     }
-    /// The next renewal that is due at `now` or later, whether renewals go on or fail.
+    /// Returns the node's next scheduled lease renewal at or after `now`, whether or not it will succeed.
     pub fn next(&self, node: NodeId, now: Time) -> Time {
         now.next_tick(self.nodes[node].phase, LEASE_RENEW)
     }
-    /// The last renewal at or before `now`; the beginning of a run counts as one.
+    /// Returns the node's last lease renewal at or before `now`. The start of the run counts as a renewal.
     pub fn last(&self, node: NodeId, now: Time) -> Time {
         let pulse = self.nodes[node];
         match pulse.beating {

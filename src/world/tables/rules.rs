@@ -1,25 +1,25 @@
-//! Which revision of the EndpointSlices each node's kernel follows: part of the third clock of truth.
+//! The EndpointSlice revision that each node's kube-proxy rules reflect. This data-plane state lags behind the API.
 
 use crate::base::IdVec;
 use crate::world::ids::NodeId;
 use crate::world::store::Revision;
 
-/// The kernel rules of all nodes. Only nodes that user traffic passes are kept up; others stay at revision 0.
+/// The EndpointSlice revision in each node's kube-proxy rules. Nodes that carry no client traffic stay at revision 0.
 #[derive(Clone, Debug, Default)]
 pub struct Rules {
     nodes: IdVec<NodeId, Revision>,
 }
 
 impl Rules {
-    /// Adds a machine without rules.
+    /// Adds a node that has no rules yet, and returns its ID.
     pub fn add(&mut self) -> NodeId {
         self.nodes.push(Revision(0))
     }
-    /// The revision that a node's rules follow; 0: it has none.
+    /// Returns the EndpointSlice revision that the node's rules reflect, or 0 if it has no rules.
     pub fn revision(&self, node: NodeId) -> Revision {
         self.nodes[node]
     }
-    /// Sets it; only kube-proxy does, by its notice.
+    /// Sets the revision of the node's rules. Call this only in response to a kube-proxy notice.
     pub fn set(&mut self, node: NodeId, revision: Revision) {
         self.nodes[node] = revision;
     }

@@ -1,32 +1,33 @@
-//! Until when each machine's container runtime is at work: what an etcd member waits for that shares its disk.
+//! Tracks until when each node's container runtime is busy, which slows etcd members that share its disk.
 
 use crate::base::{IdVec, Time};
 use crate::world::ids::NodeId;
 
-/// The container runtimes of all nodes. Kept up only where [`EtcdSpec::fsync_busy`] is set; without it all are idle.
+/// The container runtime activity of all nodes. Tracked only if [`EtcdSpec::fsync_busy`] is set; otherwise all are
+/// idle.
 ///
-/// A moment for each node instead of a count of operations: it is right again by itself after whatever happens to the
-/// kubelets that began them.
+/// Each node has an end time rather than a count of operations, so the state corrects itself if a kubelet dies in the
+/// middle of an operation.
 ///
 /// [`EtcdSpec::fsync_busy`]: crate::world::spec::EtcdSpec::fsync_busy
 #[derive(Clone, Debug, Default)]
 pub struct Runtimes {
     until: IdVec<NodeId, Time>,
-    /// No runtime works longer than this; saves looking at each.
+    /// Upper bound on all `until` times, which avoids a scan when every runtime is idle.
     last: Time,
 }
 
 impl Runtimes {
-    /// Adds a machine whose runtime is idle.
+    /// Adds a node with an idle container runtime and returns its ID.
     pub fn add(&mut self) -> NodeId {
         self.until.push(Time::ZERO)
     }
-    /// A node's runtime works until then; only its kubelet says so, by its notice.
+    /// Marks the node's container runtime as busy until `until`. Call this only in response to its kubelet's notice.
     pub fn set(&mut self, node: NodeId, until: Time) {
         self.until[node] = until;
         self.last = self.last.max(until);
     }
-    /// Whether an operation is under way on any node.
+    /// Whether any node's container runtime is busy at `now`.
     pub fn work(&self, now: Time) -> bool {
         now < self.last && self.until.iter().any(|until| now < *until)
     }

@@ -1,39 +1,39 @@
-//! What each pod's address answers: part of the third clock of truth.
+//! How each pod's IP address actually responds to connections, regardless of the pod's status in the API.
 
 use crate::base::IdVec;
 use crate::world::ids::PodId;
 
-/// What a pod's address answers to a new connection, and whether open ones live.
+/// How a pod's IP address responds to new and existing connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Serving {
-    /// No sandbox yet, or none any more: silence, attempts time out.
+    /// The pod has no sandbox, so packets are dropped and connection attempts time out.
     Silent,
-    /// A sandbox without a listener: connections are refused. Before start-up is over, and after the process is gone.
+    /// The pod has a sandbox but no listener, so connections are refused. Applies during start-up and after exit.
     Refusing,
-    /// Accepts and answers.
+    /// The pod accepts connections and answers requests.
     Open,
-    /// After SIGTERM, on its way out but still accepting (ignores the signal, or announces the close first).
+    /// The pod has received SIGTERM but still accepts connections, because it ignores the signal or is still draining.
     Leaving,
-    /// Stopped accepting; requests under way are finished.
+    /// The pod has stopped accepting connections and is finishing in-flight requests.
     Closing,
 }
 
-/// The table of all pods.
+/// The serving state of every pod.
 #[derive(Clone, Debug, Default)]
 pub struct ServingTable {
     pods: IdVec<PodId, Serving>,
 }
 
 impl ServingTable {
-    /// What a pod's address answers; pods never started are silent.
+    /// Returns the pod's serving state, which is `Silent` if it never started.
     pub fn of(&self, pod: PodId) -> Serving {
         self.pods.get(pod).copied().unwrap_or(Serving::Silent)
     }
-    /// Sets it; only the app's process does.
+    /// Sets the pod's serving state. Only the model of the pod's process should change it.
     pub fn set(&mut self, pod: PodId, serving: Serving) {
         *self.pods.entry(pod, Serving::Silent) = serving;
     }
-    /// Whether a probe from its own node finds it well: accepts and answers.
+    /// Whether a kubelet probe of the pod would succeed: it accepts connections and answers.
     pub fn answers(&self, pod: PodId) -> bool {
         matches!(self.of(pod), Serving::Open | Serving::Leaving)
     }

@@ -1,4 +1,4 @@
-//! Where external load balancers send new connections: part of the third clock of truth.
+//! The targets to which external load balancers currently send new connections. This state lags behind the API.
 
 use crate::base::IdVec;
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -6,28 +6,28 @@ use crate::world::ids::{AppId, NodeId, PodId};
 /// A target of an external load balancer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// A node, whose rules choose the pod.
+    /// A node, whose kube-proxy rules select the pod.
     Node(NodeId),
-    /// A pod.
+    /// A pod that receives connections directly.
     Pod(PodId),
 }
 
-/// The targets in use, by app; empty for apps without a load balancer.
+/// The active load balancer targets of each workload. Empty for workloads without a load balancer.
 #[derive(Clone, Debug, Default)]
 pub struct Targets {
     apps: IdVec<AppId, Vec<Target>>,
 }
 
 impl Targets {
-    /// No targets for any of `apps` apps.
+    /// Creates empty target lists for `apps` workloads.
     pub fn new(apps: usize) -> Targets {
         Targets { apps: (0..apps).map(|_| Vec::new()).collect() }
     }
-    /// Targets that new connections go to, each with the same share.
+    /// Returns the workload's active targets, which share new connections equally.
     pub fn of(&self, app: AppId) -> &[Target] {
         &self.apps[app]
     }
-    /// The targets, to change; only the load balancer does.
+    /// Returns the workload's targets for modification. Only the load balancer model should change them.
     pub fn of_mut(&mut self, app: AppId) -> &mut Vec<Target> {
         &mut self.apps[app]
     }

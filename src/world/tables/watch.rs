@@ -1,53 +1,53 @@
-//! Who has heard what: the second of the three clocks of truth.
+//! Watch cursors: the store revision that each API client has observed, which lags behind the store itself.
 
 use crate::base::IdVec;
 use crate::world::ids::{ClientId, MasterId, NodeId, PodId};
 use crate::world::store::{Component, Revision};
 
-/// Whose process an API client is.
+/// The component that an API client belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientKind {
-    /// The kubelet of a machine.
+    /// The kubelet on a node.
     Kubelet(NodeId),
-    /// kube-proxy of a machine.
+    /// The kube-proxy on a node.
     Proxy(NodeId),
-    /// The ingress controller in a pod, and its machine.
+    /// An ingress controller pod, and the node that it runs on.
     Router(PodId, NodeId),
-    /// Controller manager or scheduler of a master.
+    /// The kube-controller-manager or kube-scheduler on a control-plane node.
     Elected(Component, MasterId),
-    /// An operator's tool.
+    /// An upgrade tool or other operator-run client.
     Operator(crate::world::ids::ActorId),
 }
 
-/// A watcher's place in the store's log.
+/// An API client's watch position in the store's change log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cursor {
-    /// It has heard everything up to here.
+    /// The client has observed all changes up to this revision.
     pub revision: Revision,
-    /// Whether its watch stands.
+    /// Whether the client's watch is connected.
     pub connected: bool,
 }
 
-/// The cursors of all API clients.
+/// The watch cursors of all API clients.
 #[derive(Clone, Debug, Default)]
 pub struct Watches {
     cursors: IdVec<ClientId, Cursor>,
 }
 
 impl Watches {
-    /// Adds a watcher that has heard everything up to `revision`.
+    /// Adds a disconnected API client that has observed all changes up to `revision`.
     pub fn add(&mut self, revision: Revision) -> ClientId {
         self.cursors.push(Cursor { revision, connected: false })
     }
-    /// Up to which revision a client has heard.
+    /// Returns the latest store revision that the client has observed.
     pub fn cursor(&self, client: ClientId) -> Revision {
         self.cursors[client].revision
     }
-    /// Whether a client's connection stands.
+    /// Whether the client's watch is connected.
     pub fn is_connected(&self, client: ClientId) -> bool {
         self.cursors[client].connected
     }
-    /// The cursor, to move it; only the API path does.
+    /// Returns the client's cursor for modification. Only the API server model should advance it.
     pub fn cursor_mut(&mut self, client: ClientId) -> &mut Cursor {
         &mut self.cursors[client]
     }
