@@ -1,9 +1,9 @@
-//! Which etcd belongs to a version of Kubernetes.
+//! The etcd version of each Kubernetes release, and version-dependent etcd behaviour.
 
 use crate::base::Version;
 
-/// By minor of Kubernetes 1, from which it holds. Sources: kubernetes cmd/kubeadm/app/constants/constants.go; for 1.14
-/// and 1.15 kops gives the same.
+/// Pairs of a Kubernetes 1.x minor version and the etcd version used from that release on. Sources: kubernetes
+/// cmd/kubeadm/app/constants/constants.go; kOps uses the same versions for 1.14 and 1.15.
 const BY_MINOR: [(u16, (u16, u16, u16)); 18] = [
     (13, (3, 2, 24)),
     (14, (3, 3, 10)),
@@ -25,21 +25,23 @@ const BY_MINOR: [(u16, (u16, u16, u16)); 18] = [
     (35, (3, 6, 5)),
 ];
 
-/// The etcd that goes with this version of Kubernetes.
+/// Returns the default etcd version for a Kubernetes version.
 pub fn of_kubernetes(version: Version) -> Version {
     let known = BY_MINOR.iter().rev().find(|(minor, _)| version.at_least(1, *minor));
     let (major, minor, patch) = known.map_or(BY_MINOR[0].1, |(_, etcd)| *etcd);
     Version::new(major, minor, patch)
 }
 
-/// Whether etcd takes deletions while it has no space, from 3.4.20 and 3.5.7 on; before, it refuses every transaction,
-/// and the API deletes by transactions. Source: etcd PRs 14254 and 14884 (`api/v3rpc/quota.go`).
+/// Whether etcd accepts deletions while over its storage quota (from 3.4.20 and 3.5.7). Earlier versions reject every
+/// transaction, and the API server deletes through transactions. Source: etcd PRs 14254 and 14884
+/// (`api/v3rpc/quota.go`).
 pub fn deletes_without_space(version: Version) -> bool {
     version >= Version::new(3, 5, 7) || (version >= Version::new(3, 4, 20) && !version.at_least(3, 5))
 }
 
-/// Whether a learner counts as started when it is asked whether there are enough for its promotion, from 3.4.4. Before, a
-/// single voter refuses it. Source: etcd `api/membership/cluster.go` IsReadyToPromoteMember, PR 11640.
+/// Whether etcd counts a learner as started when checking that enough members are up to promote it (from 3.4.4). In
+/// earlier versions, a cluster with one voting member rejects the promotion. Source: etcd `api/membership/cluster.go`
+/// IsReadyToPromoteMember, PR 11640.
 pub fn counts_promoted(version: Version) -> bool {
     version >= Version::new(3, 4, 4)
 }

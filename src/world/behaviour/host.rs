@@ -1,13 +1,14 @@
-//! What a version of Kubernetes asks of a machine before its kubelet starts: a plan stops at its first node otherwise.
+//! Host requirements of Kubernetes versions. If one is unmet, the kubelet cannot start and the upgrade stops at the
+//! first node.
 
-/// Something that a kubelet needs, or takes no more.
+/// A host requirement that a kubelet version introduces, or a feature that it drops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Need {
-    /// The minor of Kubernetes 1 from which it holds.
+    /// The Kubernetes 1.x minor version that introduces the requirement.
     pub minor: u16,
-    /// What happens without it.
+    /// What fails if the requirement is not met.
     pub what: &'static str,
-    /// What to do on each machine before.
+    /// What to do on each node before upgrading.
     pub help: &'static str,
 }
 
@@ -15,8 +16,8 @@ const fn need(minor: u16, what: &'static str, help: &'static str) -> Need {
     Need { minor, what, help }
 }
 
-/// In the order of the minors. Sources: changelogs of the minors; `pkg/kubelet/apis/config/v1beta1/defaults.go`
-/// (failCgroupV1), `cmd/kubelet/app/options`.
+/// The known host requirements, sorted by minor version. Sources: the releases' changelogs;
+/// `pkg/kubelet/apis/config/v1beta1/defaults.go` (failCgroupV1), `cmd/kubelet/app/options`.
 pub static OF_HOSTS: [Need; 4] = [
     need(
         24,

@@ -1,17 +1,17 @@
-//! API versions that Kubernetes has stopped to serve.
+//! API versions that Kubernetes no longer serves.
 //!
-//! Objects stay as they are in etcd, and are read through the versions that are left. A client that asks for a version
-//! that is gone gets 404: one that is running goes on with what it knows, and one that starts cannot fill its caches.
-//! Source: Kubernetes documentation, "Deprecated API Migration Guide".
+//! Stored objects are unchanged and remain readable through the other versions. A client that requests a removed
+//! version gets 404. If it is already running, it continues with its cached data; if it is starting, it cannot sync its
+//! caches. Source: Kubernetes documentation, "Deprecated API Migration Guide".
 
-/// A version of a kind that is served no more.
+/// An API group, version and kind that Kubernetes no longer serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RemovedApi {
     /// Group, version and kind, such as `extensions/v1beta1/Ingress`.
     pub name: &'static str,
-    /// The minor of Kubernetes 1 that serves it no more.
+    /// The first Kubernetes 1.x minor version that no longer serves this API.
     pub minor: u16,
-    /// What to use instead.
+    /// The API version or feature that replaces it.
     pub instead: &'static str,
 }
 
@@ -19,7 +19,7 @@ const fn gone(name: &'static str, minor: u16, instead: &'static str) -> RemovedA
     RemovedApi { name, minor, instead }
 }
 
-/// Those that controllers, ingresses and webhooks of real clusters used, oldest first.
+/// Removed APIs that real controllers, ingresses and webhooks have used, oldest first.
 pub static REMOVED_APIS: [RemovedApi; 33] = [
     gone("extensions/v1beta1/Deployment", 16, "apps/v1"),
     gone("extensions/v1beta1/DaemonSet", 16, "apps/v1"),
@@ -56,7 +56,7 @@ pub static REMOVED_APIS: [RemovedApi; 33] = [
     gone("flowcontrol.apiserver.k8s.io/v1beta3/FlowSchema", 32, "flowcontrol.apiserver.k8s.io/v1"),
 ];
 
-/// The removed version of this name.
+/// Looks up a removed API by its `group/version/kind` name.
 pub fn removed_api(name: &str) -> Option<&'static RemovedApi> {
     REMOVED_APIS.iter().find(|api| api.name == name)
 }
