@@ -1,14 +1,13 @@
-//! Which apps are still served as they should be: what a Deployment's condition Available says, for every kind of app.
+//! Workload availability: the equivalent of a Deployment's Available condition, for every kind of workload.
 
 use super::figures::{Figures, First};
 use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, Spec, WorkloadKind};
 
-/// Fewest healthy pods with which an app counts as available.
+/// Returns the minimum number of healthy pods for the workload to count as available.
 ///
-/// A Deployment is while no more pods are missing than a rollout may take away (kubernetes
-/// `pkg/controller/deployment/sync.go`, `calculateStatus`); of the other kinds, and of what an autoscaler sizes, one
-/// pod is asked for.
+/// A Deployment may be missing up to `maxUnavailable` pods (kubernetes `pkg/controller/deployment/sync.go`,
+/// `calculateStatus`). Other kinds and autoscaled workloads need one pod.
 pub fn needed(app: &AppSpec) -> u32 {
     match app.kind {
         WorkloadKind::Deployment if app.hpa.is_none() => {
@@ -18,7 +17,7 @@ pub fn needed(app: &AppSpec) -> u32 {
     }
 }
 
-/// The apps that are not available now, and since when.
+/// Returns the workloads that are currently unavailable, each with the time that it last lost a healthy pod.
 pub fn down<'a>(figures: &'a Figures, spec: &'a Spec) -> impl Iterator<Item = (AppId, First)> + 'a {
     let apps = figures.apps.entries().filter(|(app, pods)| pods.healthy < needed(&spec.apps[*app]));
     apps.filter_map(|(app, pods)| Some((app, pods.fell?)))

@@ -1,9 +1,9 @@
-//! The chain of facts that led to one, from the plan's step or the fault without which it would not be.
+//! Builds the causal chain that leads from an upgrade step or injected fault to a given trace event (`Fact`).
 //!
-//! Which event scheduled which is known, but that alone makes no cause: a drain goes on to the next machine when the
-//! last one is back, so all that befalls a machine descends from the machines before it. An earlier fact is a cause
-//! only if it is about the same thing, or if it is known to bring about the later one: a pod is made anew because
-//! another of its app has gone, and there is no endpoint because the last one was taken away. The rest are predecessors.
+//! The trace records which event scheduled which, but that alone does not imply a cause. For example, a drain starts
+//! when the previous node is back, so every event on a node descends from earlier nodes. An earlier event counts as a
+//! cause only if it concerns the same object or is known to produce the later one, as when a pod is created because
+//! another pod of its workload was deleted.
 
 use std::collections::BTreeSet;
 
@@ -13,24 +13,24 @@ use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
 use crate::world::store::Endpoint;
 use crate::world::tables::watch::ClientKind;
 
-/// What a fact is about.
+/// The subject of a trace event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Thing {
     Pod(PodId),
     Node(NodeId),
     Master(MasterId),
     App(AppId),
-    /// How an app's changes reach its users: no cause by itself.
+    /// The propagation of a workload's endpoints to kube-proxy and routers. Never a root cause.
     Rules(AppId),
-    /// A step of the plan.
+    /// A step of the upgrade plan.
     Step(Unit),
-    /// Etcd and the API as a whole, and who asks them.
+    /// etcd and the Kubernetes API as a whole, and their control-plane and operator clients.
     ControlPlane,
-    /// A fault, which is about all that follows from it.
+    /// An injected fault, which is relevant to every event that follows from it.
     Fault,
-    /// What users notice: never a cause.
+    /// An effect on client requests. Never a cause.
     Users,
-    /// Something that brings nothing about: the end of a step or of the plan, a cordon.
+    /// An event that causes nothing: the end of a step or of the upgrade, or a cordon.
     Idle,
 }
 
@@ -57,25 +57,25 @@ fn thing(fact: &Fact) -> Thing {
         Fact::ClientServed { client, .. } => match client {
             ClientKind::Kubelet(node) | ClientKind::Proxy(node) => Thing::Node(node),
             ClientKind::Router(pod, _) => Thing::Pod(pod),
-            // They are cut off wherever they run when etcd or the API fails elsewhere.
+            // These clients lose access when etcd or the API fails, regardless of which node they run on.
             ClientKind::Elected(..) | ClientKind::Operator(_) => Thing::ControlPlane,
         },
-        // Who leads changes because somebody else has gone.
+        // A leadership change is caused by another instance failing, so it concerns the whole control plane.
         Fact::MemberLeads { .. } | Fact::MemberYields { .. } => Thing::ControlPlane,
         Fact::LeaseTaken { .. } | Fact::LeaseLost { .. } => Thing::ControlPlane,
         Fact::SnapshotTaken | Fact::QuorumIs { .. } | Fact::ApiServes { .. } => Thing::ControlPlane,
         Fact::SkewBroken { .. } | Fact::ApiFailed { .. } | Fact::Probed { .. } => Thing::ControlPlane,
-        // These reach whatever follows from them, like a fault.
+        // Like a fault, these events are relevant to everything that follows from them.
         Fact::FaultStruck { .. } | Fact::FaultRepaired { .. } | Fact::Restored { .. } => Thing::Fault,
         Fact::LaunchRefused { .. } | Fact::WebhookFailed { .. } => Thing::Fault,
         Fact::RequestsLost { .. } | Fact::Exposed { .. } => Thing::Users,
         Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => Thing::Users,
-        // The step that cordons says it already.
+        // A cordon is already reported by the upgrade step that performs it.
         Fact::StepEnded { .. } | Fact::PlanEnded { .. } | Fact::NodeCordoned { .. } => Thing::Idle,
     }
 }
 
-/// Whether a fact is where a chain begins: a step of the plan that does something, or a fault.
+/// Whether the trace event starts a causal chain: an active upgrade step, a workload rollout or a fault.
 fn is_root(fact: &Fact) -> bool {
     match fact {
         Fact::StepBegan { phase, .. } => acts(*phase),
@@ -83,7 +83,7 @@ fn is_root(fact: &Fact) -> bool {
     }
 }
 
-/// Whether the plan does something in this phase; in the others it waits, which harms nobody.
+/// Whether the upgrade changes the cluster in this phase. The other phases only wait and cannot cause harm.
 fn acts(phase: StepPhase) -> bool {
     match phase {
         StepPhase::Premarked
@@ -95,26 +95,26 @@ fn acts(phase: StepPhase) -> bool {
     }
 }
 
-/// The things whose story is being told, back from its end. What is not known yet is learned from the nearest cause.
+/// The objects that a causal chain is about. Filled in from each cause while walking backwards through the trace.
 #[derive(Clone, Copy, Debug, Default)]
 struct Story {
     app: Option<AppId>,
     pod: Option<PodId>,
     node: Option<NodeId>,
     master: Option<MasterId>,
-    /// It is about etcd or the API, and so about masters only.
+    /// Whether the chain is about etcd or the API, so that only control-plane nodes are relevant.
     of_masters: bool,
 }
 
 impl Story {
-    /// The story that ends with this fact.
+    /// Returns the initial subjects of a causal chain that ends with `fact`.
     fn of(fact: &Fact, trace: &Trace) -> Story {
         let mut story = Story::default();
         match of_users(fact) {
             Some((Some(pod), Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped)) => {
                 story.learn(Thing::Pod(pod), trace);
             }
-            // Where nobody is there to answer, or too few, the cause is with those that are missing.
+            // If there are too few endpoints, the cause lies with the missing pods and not with this one.
             Some((_, _)) => {}
             None => story.learn(thing(fact), trace),
         }
@@ -126,7 +126,7 @@ impl Story {
         self.pod.is_none() && self.node.is_none() && self.master.is_none()
     }
 
-    /// Whether something belongs to the story.
+    /// Whether an event with subject `of` is relevant to this causal chain.
     fn has(&self, of: Thing, trace: &Trace) -> bool {
         let names = &trace.names;
         let is_masters = |node: NodeId| names.master_of.get(node).is_some_and(Option::is_some);
@@ -150,14 +150,14 @@ impl Story {
         }
     }
 
-    /// Whether the machine is the story's, or had its place before or after it.
+    /// Whether `node` is the chain's node, or its predecessor or replacement.
     fn is_at(&self, node: NodeId, names: &Names) -> bool {
         let master = names.master_of.get(node).copied().flatten();
         let same_place = |own: NodeId| own == node || place(names, own) == place(names, node);
         self.node.is_some_and(same_place) || master.is_some() && self.master == master
     }
 
-    /// Takes in what a cause is about.
+    /// Narrows the chain's subjects to those of a newly found cause.
     fn learn(&mut self, of: Thing, trace: &Trace) {
         match of {
             Thing::Pod(pod) => {
@@ -178,12 +178,12 @@ impl Story {
     }
 }
 
-/// The name of a machine's place, which its replacements share: `workers-2` of `workers-2.1`.
+/// Returns the name that a node shares with its replacements, such as `workers-2` for `workers-2.1`.
 fn place(names: &Names, node: NodeId) -> Option<&str> {
     names.nodes.get(node).and_then(|label| label.split('.').next())
 }
 
-/// The pod and the way of a loss or an exposure.
+/// Returns the pod and the loss cause of an event about lost or at-risk requests.
 fn of_users(fact: &Fact) -> Option<(Option<PodId>, Loss)> {
     match *fact {
         Fact::RequestsLost { pod, loss, .. }
@@ -194,24 +194,24 @@ fn of_users(fact: &Fact) -> Option<(Option<PodId>, Loss)> {
     }
 }
 
-/// The facts, by their places in the history, that led to the one at `last`, which is the last of them.
+/// Returns the indices in `trace.records` of the causal chain that ends at index `last`, in order and including `last`.
 pub fn leading_to(trace: &Trace, last: usize) -> Vec<usize> {
-    // Losses are told when their interval is settled, which comes of whatever happens next; their story ends where the
-    // exposure began.
+    // Losses are reported later, when an unrelated event settles their interval. Trace them from the event at which the
+    // risk began instead.
     let began = exposure_of(trace, last).unwrap_or(last);
     let mut places = causes(trace, began);
     if let Some(Thing::Pod(pod)) = Story::of(&trace.records[last].fact, trace).pod.map(Thing::Pod) {
         let first = places.first().copied().unwrap_or(began);
         places.extend((first..last).filter(|place| thing(&trace.records[*place].fact) == Thing::Pod(pod)));
     }
-    // Nothing has befallen the machine of a client with which it begins: its server has failed it.
+    // If the chain starts with a client losing API access, its own node is not the cause. Look in the control plane.
     let first = places.first().copied().unwrap_or(last);
     if is_cut_off(trace, first) {
         places.extend(told_by(Story { of_masters: true, ..Story::default() }, trace, first));
     }
     places.remove(&last);
     let mut chain: Vec<usize> = [last].into_iter().chain(places.into_iter().rev()).collect();
-    // Clients that lose their server together are not each other's causes.
+    // Clients that lose API access at the same time do not cause each other, so keep only one.
     chain.dedup_by(|earlier, later| {
         is_cut_off(trace, *earlier)
             && is_cut_off(trace, *later)
@@ -225,7 +225,7 @@ fn is_cut_off(trace: &Trace, place: usize) -> bool {
     matches!(trace.records[place].fact, Fact::ClientServed { served: false, .. })
 }
 
-/// Where the exposure began that a loss belongs to.
+/// Returns the index of the event that began the time at risk for the loss at index `lost`.
 fn exposure_of(trace: &Trace, lost: usize) -> Option<usize> {
     let Fact::RequestsLost { group, pod, loss, .. } = trace.records[lost].fact else { return None };
     trace.records[..lost].iter().rposition(|record| match record.fact {
@@ -236,11 +236,11 @@ fn exposure_of(trace: &Trace, lost: usize) -> Option<usize> {
     })
 }
 
-/// The causes of the fact at `last`, back to a step of the plan or a fault.
+/// Returns the indices of the causes of the event at `last`, back to an upgrade step or a fault.
 fn causes(trace: &Trace, last: usize) -> BTreeSet<usize> {
     let story = Story::of(&trace.records[last].fact, trace);
     let places = told_by(story, trace, last);
-    // Nothing has befallen the pod itself: it is the way there that has gone, or the others that have left it alone.
+    // Nothing happened to the pod itself, so either the path to it failed or the workload's other pods are gone.
     if places.is_empty() && of_users(&trace.records[last].fact).is_some() {
         let places = told_by(Story::default(), trace, last);
         return if places.is_empty() { missing(trace, last) } else { places };
@@ -248,7 +248,7 @@ fn causes(trace: &Trace, last: usize) -> BTreeSet<usize> {
     places
 }
 
-/// Why another pod of the same app had gone before, where the rest were too few.
+/// Returns the causal chain of the workload's most recent endpoint removal, to explain why too few pods remained.
 fn missing(trace: &Trace, last: usize) -> BTreeSet<usize> {
     let app_of = |pod: PodId| trace.names.app_of.get(pod);
     let Some((Some(left), _)) = of_users(&trace.records[last].fact) else { return BTreeSet::new() };
@@ -262,11 +262,12 @@ fn missing(trace: &Trace, last: usize) -> BTreeSet<usize> {
     })
 }
 
-/// What belongs to the story of the fact at `last`, back to where it begins.
+/// Walks back from the event at `last` and returns the indices of the events relevant to `story`, up to a root cause.
 fn told_by(mut story: Story, trace: &Trace, last: usize) -> BTreeSet<usize> {
     let (mut places, mut below) = (BTreeSet::new(), last);
     let mut event = Some(trace.records[last].event);
-    // A step of a whole group, if the story comes to one: a later one of the machine itself says more.
+    // A step of a whole node group or the cluster, if the walk reaches one. A later step of the node itself is
+    // preferred.
     let mut general = None;
     while let Some(at) = event.filter(|_| general.is_none()) {
         let told: Vec<usize> = trace.facts_of(at).map(|(place, _)| place).filter(|place| *place < below).collect();
@@ -287,11 +288,11 @@ fn told_by(mut story: Story, trace: &Trace, last: usize) -> BTreeSet<usize> {
             }
             story.learn(thing(fact), trace);
             match *fact {
-                // It is there because another one of its app has gone, or because there are to be more.
+                // A pod is created to replace another or to scale up, so continue with the whole workload.
                 Fact::PodCreated { pod } => {
                     story = Story { app: trace.names.app_of.get(pod).copied(), ..Story::default() }
                 }
-                // The machine that it got is not why it is there.
+                // The node that a pod was scheduled to does not explain its existence, so skip to its creation.
                 Fact::PodBound { pod, .. } => event = created(trace, pod).or(event),
                 _ => {}
             }
@@ -303,14 +304,14 @@ fn told_by(mut story: Story, trace: &Trace, last: usize) -> BTreeSet<usize> {
     places
 }
 
-/// The event in which a pod was created.
+/// Returns the ID of the simulation event that created the pod.
 fn created(trace: &Trace, of: PodId) -> Option<u64> {
     let found = trace.records.iter().find(|record| record.fact == Fact::PodCreated { pod: of });
     found.map(|record| record.event)
 }
 
-/// The last step of the plan at the story's machine before `end`: what a watcher finds out by itself has no event that
-/// leads back to the step.
+/// Returns the index of the last active upgrade step on the chain's node before `end`. Changes that a controller
+/// detects on its own have no parent event that leads back to the step.
 fn step_of(story: &Story, trace: &Trace, end: usize) -> Option<usize> {
     let is_own = |fact: &Fact| match *fact {
         Fact::StepBegan { unit: Unit::Node(node), phase, .. } => acts(phase) && story.is_at(node, &trace.names),

@@ -1,44 +1,44 @@
-//! How much time is covered by stretches that overlap.
+//! Measures the total time covered by possibly overlapping intervals.
 
 use crate::base::{Span, Time};
 
-/// Stretches of time, some open still; their union is what counts.
+/// A union of time intervals, some of which may still be open.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Covered {
-    /// How many are open, and since when any is.
+    /// Number of open intervals. `since` is when this count last rose from zero.
     open: u32,
     since: Time,
-    /// Closed stretches, each after the one before it in order of their ends.
+    /// Closed intervals, ordered by end time.
     closed: Vec<(Time, Time)>,
 }
 
 impl Covered {
-    /// One more stretch is open from now on.
+    /// Opens an interval at `now`.
     pub fn begin(&mut self, now: Time) {
         if self.open == 0 {
             self.since = now;
         }
         self.open += 1;
     }
-    /// One ends.
+    /// Closes one open interval at `now`.
     pub fn end(&mut self, now: Time) {
         self.open = self.open.saturating_sub(1);
         if self.open == 0 {
             self.add(self.since, now);
         }
     }
-    /// A stretch that is over.
+    /// Adds an interval that has already ended.
     pub fn add(&mut self, from: Time, to: Time) {
         match self.closed.last_mut() {
             Some((start, end)) if from <= *end => (*start, *end) = ((*start).min(from), (*end).max(to)),
             Some(_) | None => self.closed.push((from, to)),
         }
     }
-    /// Whether a stretch is open.
+    /// Whether any interval is open.
     pub const fn is_open(&self) -> bool {
         self.open > 0
     }
-    /// The time covered until `now`.
+    /// Returns the total time covered up to `now`, counting overlaps once.
     pub fn total(&self, now: Time) -> Span {
         let mut all = self.closed.clone();
         if self.open > 0 {

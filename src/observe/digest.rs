@@ -1,7 +1,8 @@
-//! The digest of a run: a hash of the fact stream in emission order.
+//! The run digest: a hash of all trace events (`Fact`s) in emission order.
 //!
-//! Each fact is a fixed tag, stable names of what it is about, and little-endian integers; no floats, no causes, no
-//! dense ids. A new kind of fact takes a new tag and leaves the digests of runs without it as they were.
+//! Each event is encoded as a fixed tag, the stable names of its subjects, and little-endian integers. Floats, causal
+//! links and dense IDs are excluded. A new kind of event gets a new tag, so digests of runs that do not emit it stay
+//! the same.
 
 use super::Heard;
 use crate::base::{Id, Name, Version, name::mix};
@@ -10,23 +11,23 @@ use crate::world::messages::fact::{Fact, Unit};
 use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
-/// Stable names of what facts speak of.
+/// Maps IDs to stable names, so that the digest does not depend on the order in which IDs were allocated.
 pub trait Named {
-    /// A pod's lineage.
+    /// Returns the pod's stable name.
     fn pod(&self, pod: PodId) -> Name;
-    /// A machine's lineage.
+    /// Returns the node's stable name.
     fn node(&self, node: NodeId) -> Name;
-    /// An app's name.
+    /// Returns the workload's stable name.
     fn app(&self, app: AppId) -> Name;
-    /// A client group's name.
+    /// Returns the client group's stable name.
     fn group(&self, group: GroupId) -> Name;
-    /// A pool's name.
+    /// Returns the node pool's stable name.
     fn pool(&self, pool: PoolId) -> Name;
-    /// A measuring client's name.
+    /// Returns the synthetic probe's stable name.
     fn probe(&self, probe: ProbeId) -> Name;
 }
 
-/// The running hash: two lanes of 64 bits, finished by BLAKE3.
+/// A running hash of trace events: two 64-bit lanes, finalized with BLAKE3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Digest {
     lanes: [u64; 2],
@@ -46,7 +47,7 @@ impl Digest {
         self.lanes[1] = mix(self.lanes[1].rotate_left(23).wrapping_add(word ^ self.lanes[0]));
     }
 
-    /// Adds a fact.
+    /// Adds a trace event and its time to the hash.
     pub fn hear(&mut self, heard: &Heard, names: &impl Named) {
         let mut fact = [0_u64; 6];
         let used = encode(&heard.fact, names, &mut fact);
@@ -56,7 +57,7 @@ impl Digest {
         }
     }
 
-    /// The digest so far: 32 hexadecimal digits.
+    /// Returns the digest of the events so far, as 32 hexadecimal digits.
     pub fn hex(&self) -> String {
         let mut hasher = blake3::Hasher::new();
         for word in [self.lanes[0], self.lanes[1], self.words] {
@@ -94,7 +95,7 @@ fn component(component: Component) -> u64 {
     }
 }
 
-/// A client's kind, and whose it is.
+/// Encodes an API client as a kind code and the identity of its node, pod or actor.
 fn client(client: ClientKind, names: &impl Named) -> (u64, u64) {
     match client {
         ClientKind::Kubelet(of) => (0, names.node(of).0),
@@ -149,7 +150,7 @@ fn ready(ready: NodeReady) -> u64 {
     }
 }
 
-/// A fact's tag: append, never reuse.
+/// Returns the digest tag of a trace event. New kinds get new tags; never reuse or renumber one.
 fn tag(fact: &Fact) -> u64 {
     match fact {
         Fact::PodCreated { .. } => 1,
@@ -218,13 +219,13 @@ fn tag(fact: &Fact) -> u64 {
     }
 }
 
-/// Writes the words after the tag, and returns how many there are with it.
+/// Writes `more` after the tag and returns the number of words used, including the tag.
 fn after(words: &mut [u64; 6], more: &[u64]) -> usize {
     words[1..=more.len()].copy_from_slice(more);
     more.len() + 1
 }
 
-/// The words after the tag of what happens to etcd's group, and how many there are with it.
+/// Encodes the fields of an etcd cluster event. Returns the number of words used, including the tag.
 fn encode_group(fact: &Fact, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::MemberIs { member, standing } => after(words, &[master(member), standing as u64]),
@@ -240,7 +241,7 @@ fn encode_group(fact: &Fact, words: &mut [u64; 6]) -> usize {
     }
 }
 
-/// The same of API servers, of their clients, and of what they find wrong.
+/// Encodes the fields of an API server or API client event. Returns the number of words used, including the tag.
 fn encode_server(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::SkewBroken { master: server, server: theirs, client } => {
@@ -270,7 +271,7 @@ fn encode_server(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize
     }
 }
 
-/// The same of machines and Node objects.
+/// Encodes the fields of an instance or Node event. Returns the number of words used, including the tag.
 fn encode_machine(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::MachineLaunched { node }
@@ -286,7 +287,7 @@ fn encode_machine(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usiz
     }
 }
 
-/// The same of plans and rollouts.
+/// Encodes the fields of an upgrade or rollout event. Returns the number of words used, including the tag.
 fn encode_plan(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     match *fact {
         Fact::StepBegan { actor, unit: of, phase } | Fact::StepEnded { actor, unit: of, phase } => {
@@ -300,7 +301,7 @@ fn encode_plan(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     }
 }
 
-/// The same of what users lose.
+/// Encodes the fields of an event about lost or at-risk requests. Returns the number of words used, including the tag.
 fn encode_loss(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     let whose = |group, pod, loss| (names.group(group).0, optional(pod, names), loss as u64);
     match *fact {
@@ -320,7 +321,7 @@ fn encode_loss(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     }
 }
 
-/// Writes a fact's words, its tag first, and returns how many there are.
+/// Encodes a trace event into `words`, tag first, and returns the number of words used.
 fn encode(fact: &Fact, names: &impl Named, words: &mut [u64; 6]) -> usize {
     words[0] = tag(fact);
     match *fact {

@@ -1,4 +1,4 @@
-//! What is counted over a run: etcd, the API, pods, steps of the plan.
+//! Statistics collected over a run, about etcd, the Kubernetes API, pods and upgrade steps.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,43 +14,43 @@ use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
 use crate::world::spec::BudgetRule;
 use crate::world::store::{ApiError, PodObject, Store};
 
-/// One phase of one unit.
+/// The time that a node, a node pool, the control plane or the cluster spent in one upgrade phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepSpan {
-    /// Whose plan.
+    /// The upgrade tool or other actor that ran the step.
     pub actor: ActorId,
-    /// Which unit.
+    /// The node, node pool, control plane or cluster that the step applies to.
     pub unit: Unit,
-    /// Which phase.
+    /// The upgrade phase.
     pub phase: StepPhase,
-    /// When it began.
+    /// When the phase began.
     pub start: Time,
-    /// When it ended.
+    /// When the phase ended, or `None` if it is still in progress.
     pub end: Option<Time>,
 }
 
-/// A first occurrence: when, and in which event.
+/// The time and simulation event at which something occurred, usually for the first time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct First {
-    /// The moment.
+    /// The simulated time of the occurrence.
     pub at: Time,
-    /// In which event.
+    /// The ID of the simulation event that was being processed.
     pub event: u64,
 }
 
-/// What a budget demands.
+/// The number of healthy pods that a PodDisruptionBudget requires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Demand {
-    /// Of these apps together.
+    /// The workloads that the PodDisruptionBudget selects. Their pods are counted together.
     pub apps: Vec<AppId>,
-    /// So many healthy pods.
+    /// The required number of healthy pods, used if `rule` is `None`.
     pub healthy: u32,
-    /// Where something scales one of them: the rule, which asks for a share of the pods wanted now.
+    /// Set if any of the workloads can be scaled. The requirement is then computed from the current replica count.
     pub rule: Option<BudgetRule>,
 }
 
 impl Demand {
-    /// How many healthy pods it demands of so many. Percentages round up.
+    /// Returns the number of healthy pods that `rule` requires out of `replicas`. Percentages round up.
     pub fn of(rule: BudgetRule, replicas: u32) -> u32 {
         match rule {
             BudgetRule::MinAvailable(least) => least.of_rounding_up(replicas),
@@ -64,7 +64,7 @@ impl Demand {
     }
 }
 
-/// The places of the demands on each of so many apps.
+/// Returns, for each workload, the indices of the `demands` that apply to it.
 fn by_app(apps: usize, demands: &[Demand]) -> IdVec<AppId, Vec<usize>> {
     let mut on: IdVec<AppId, Vec<usize>> = (0..apps).map(|_| Vec::new()).collect();
     for (place, demand) in demands.iter().enumerate() {
@@ -73,101 +73,101 @@ fn by_app(apps: usize, demands: &[Demand]) -> IdVec<AppId, Vec<usize>> {
     on
 }
 
-/// etcd's figures.
+/// etcd quorum and leadership statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quorum {
-    /// Without a majority of voters.
+    /// Time without a majority of voting members.
     pub broken: Lasting,
-    /// Without a leader.
+    /// Time without an etcd leader.
     pub leaderless: Lasting,
-    /// Elections won.
+    /// Number of times that a leader was elected in a new Raft term.
     pub leader_changes: u64,
-    /// The newest leader's term.
+    /// The Raft term of the most recent leader.
     pub term: u64,
-    /// Voters up beyond a majority, now.
+    /// Current failure tolerance: voting members up, minus the quorum size. Negative without quorum.
     pub margin: i64,
-    /// Smallest number of voters up beyond a majority.
+    /// The lowest failure tolerance during the run.
     pub margin_min: i64,
-    /// Smallest number of voters up.
+    /// The lowest number of voting members that were up at once.
     pub up_min: u32,
-    /// The first break.
+    /// The first loss of quorum.
     pub first_break: Option<First>,
 }
 
-/// One app's pods.
+/// Pod statistics for one workload.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AppPods {
-    /// Healthy now: Ready, not terminating.
+    /// Number of pods that are currently Ready and not terminating.
     pub healthy: u32,
-    /// Fewest healthy.
+    /// The lowest number of healthy pods during the run.
     pub healthy_min: u32,
-    /// The last time that one was healthy no longer.
+    /// The most recent time that a pod stopped being healthy.
     pub fell: Option<First>,
-    /// Most healthy since the plan last moved on.
+    /// The highest number of healthy pods since the upgrade last made progress.
     healthy_best: u32,
     /// Pods created since the run began.
     pub created: u64,
-    /// The most often moved replica's moves.
+    /// The most times that any one replica was replaced.
     pub moves_max: u64,
-    /// Moves of the pods that were deleted and not yet replaced, oldest first.
+    /// Replacement counts of deleted pods that have no replacement yet, oldest first.
     leaving: VecDeque<u32>,
 }
 
-/// Everything that is counted over a run.
+/// All statistics collected over a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Figures {
-    /// etcd.
+    /// etcd quorum and leadership statistics.
     pub quorum: Quorum,
-    /// No new API request through the load balancer can succeed.
+    /// Time during which no new API request through the load balancer could succeed.
     pub api_gone: Lasting,
-    /// Each time that this began, and when it ended.
+    /// The start of each API outage, and its end if it is over.
     pub api_gaps: Vec<(First, Option<Time>)>,
-    /// The first time that some did not succeed, while others did.
+    /// The first time that only some of the API servers in rotation responded.
     pub first_degraded: Option<First>,
-    /// Some succeed, others do not.
+    /// Time during which only some of the API servers in rotation responded.
     pub api_degraded: Lasting,
-    /// Failed API requests of the cluster's own clients and of operators.
+    /// Number of failed API requests from cluster components and operators, excluding conflicts.
     pub api_errors: u64,
-    /// Pods by app.
+    /// Pod statistics by workload.
     pub apps: IdVec<AppId, AppPods>,
-    /// Steps of plans, in order of their start.
+    /// Upgrade steps, ordered by start time.
     pub steps: Vec<StepSpan>,
-    /// Connections that broke the skew policy, and the first.
+    /// The number of connections that violated the version skew policy, and the first violation.
     pub skew: (u64, Option<First>),
-    /// Identities of StatefulSets.
+    /// Tracks StatefulSet identities that ran in two pods at once.
     pub identities: Identities,
-    /// Rollouts without progress for their deadline.
+    /// Rollouts that exceeded their progress deadline.
     pub stalled: Vec<(AppId, First)>,
-    /// Evictions that left an app below a budget, and the first.
+    /// The number of pod deletions that violated a PodDisruptionBudget, and the first violation.
     pub budget: (u64, Option<First>),
-    /// The time during which some group's request could be lost.
+    /// Time during which any client group was at risk of dropping requests.
     pub exposed: Covered,
-    /// The first moment of it.
+    /// The first time that any client group was at risk of dropping requests.
     pub first_exposed: Option<First>,
-    /// Requests that were told to be lost.
+    /// Number of lost requests reported so far.
     pub lost: u64,
-    /// The first lost request of each kind, in the order of `Loss::ALL`.
+    /// The first lost request for each cause, in the order of `Loss::ALL`.
     pub first_lost: [Option<First>; Loss::ALL.len()],
-    /// Restores of etcd, and when.
+    /// The time and trace event of each etcd restore.
     pub restores: Vec<(Time, Fact)>,
-    /// Measuring clients' requests.
+    /// Results of synthetic probes.
     pub probed: Probed,
-    /// The last time that something new was reached: a step, a pod ready, an eviction granted.
+    /// When the upgrade last made progress, such as a step change, an additional healthy pod or a successful eviction.
     pub last_progress: Time,
     /// The last time that a pod became Ready.
     pub last_ready: Time,
-    /// How many moves each pod stands for.
+    /// For each pod, how many times its replica was replaced before it.
     depth: IdVec<PodId, u16>,
-    /// Apps whose number of healthy pods has changed since the plan last moved on.
+    /// Workloads whose number of healthy pods has changed since the upgrade last made progress.
     changed: Vec<AppId>,
-    /// The steps that have not ended, each with its place among all.
+    /// The steps in progress, each with its index in `steps`.
     open: Vec<(Unit, usize)>,
-    /// The demands on each app, by their places, once that was looked up.
+    /// For each workload, the indices of the PodDisruptionBudget requirements that apply to it. Built lazily.
     demands_on: Option<Arc<IdVec<AppId, Vec<usize>>>>,
 }
 
 impl Quorum {
-    /// A leader that lost its quorum and got it back in time leads on in the same term.
+    /// Records that etcd has a leader. A leader that regains quorum in the same term does not count as a change.
     fn leads(&mut self, term: u64, at: Time) {
         self.leaderless.set(false, at);
         self.leader_changes += u64::from(term > self.term);
@@ -176,12 +176,13 @@ impl Quorum {
 }
 
 impl Figures {
-    /// The phases that have begun and not ended, in order of their start.
+    /// Returns the upgrade phases in progress, ordered by start time.
     pub(crate) fn open_steps(&self) -> impl Iterator<Item = &StepSpan> {
         self.open.iter().map(|(_, place)| &self.steps[*place])
     }
 
-    /// A cluster of these many voters, led in `term`, with each app's pods all healthy.
+    /// Creates the statistics of a healthy cluster with `voters` etcd members, a leader in `term` and all `replicas`
+    /// ready.
     pub fn new(voters: u32, term: u64, replicas: impl Iterator<Item = u32>) -> Figures {
         let margin = i64::from(voters) - i64::from(voters / 2 + 1);
         let app = |healthy| AppPods { healthy, healthy_min: healthy, healthy_best: healthy, ..AppPods::default() };
@@ -222,7 +223,7 @@ impl Figures {
         }
     }
 
-    /// A fact. `demands` are the healthy pods that budgets demand of their apps together.
+    /// Updates the statistics with a trace event. `demands` are the PodDisruptionBudgets' requirements.
     pub fn hear(&mut self, heard: &Heard, store: &Store, demands: &[Demand]) {
         let first = First { at: heard.at, event: heard.event };
         self.identities.hear(heard, store);
@@ -279,7 +280,7 @@ impl Figures {
                 *known = known.or(Some(first));
             }
             Fact::Evicted { .. } | Fact::PlanEnded { .. } => self.progress(heard.at),
-            // An observer hears what it counts; a new kind of fact is none of its business.
+            // Other trace events, including any added later, do not affect these statistics.
             _ => {}
         }
     }
@@ -296,7 +297,7 @@ impl Figures {
         }
     }
 
-    /// The plan has moved on; from here every app's pods count anew.
+    /// Records upgrade progress and resets each workload's high-water mark of healthy pods.
     fn progress(&mut self, now: Time) {
         self.last_progress = now;
         for app in self.changed.drain(..) {
@@ -352,7 +353,7 @@ impl Figures {
         }
     }
 
-    /// Somebody has deleted a healthy pod of this app.
+    /// Checks the workload's PodDisruptionBudgets after one of its healthy pods was deleted.
     fn deleted(&mut self, app: AppId, store: &Store, demands: &[Demand], first: First) {
         let healthy = |apps: &[AppId]| apps.iter().map(|app| self.apps[*app].healthy).sum::<u32>();
         let all = self.demands_on.get_or_insert_with(|| Arc::new(by_app(self.apps.len(), demands)));
@@ -363,7 +364,7 @@ impl Figures {
         }
     }
 
-    /// A pod that went without a graceful deletion leaves a place to fill, too.
+    /// Handles a removed Pod object. A pod removed without a graceful deletion also needs a replacement.
     fn pod_gone(&mut self, pod: PodId, store: &Store, demands: &[Demand], first: First) {
         let object = store.pods().now(pod);
         if object.deleting.is_none() {
@@ -371,7 +372,8 @@ impl Figures {
             self.apps[object.app].leaving.push_back(moves);
             if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
                 self.healthy(object.app, false, first);
-                // Deleted without any grace; a pod whose node is gone is only cleared away.
+                // A force deletion is checked against PodDisruptionBudgets, but garbage collection after node deletion
+                // is not.
                 if old.node.is_some_and(|node| store.nodes().now(node).exists) {
                     self.deleted(object.app, store, demands, first);
                 }
@@ -379,7 +381,7 @@ impl Figures {
         }
     }
 
-    /// Pods created in place of others.
+    /// Returns the number of pods created during the run, which is reported as pod moves.
     pub fn moves(&self) -> u64 {
         self.apps.iter().map(|app| app.created).sum()
     }

@@ -1,7 +1,7 @@
-//! Identities of StatefulSets: whether the process of one ran twice at a time.
+//! Detects two pods running with the same StatefulSet identity at once.
 //!
-//! Source: Kubernetes documentation, "Force Delete StatefulSet Pods": at most one pod of an identity, for as long as
-//! nobody removes the object of a pod whose kubelet cannot be heard of.
+//! Source: Kubernetes documentation, "Force Delete StatefulSet Pods": at most one pod runs per identity, unless a pod
+//! on an unreachable node is force-deleted.
 
 use super::Heard;
 use super::figures::First;
@@ -10,20 +10,20 @@ use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
 use crate::world::store::Store;
 
-/// What runs of each identity, and whether that was more than one.
+/// Tracks the running processes of each StatefulSet identity and records duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identities {
-    /// Running processes of identities; empty, with `any` false, where no app has them.
+    /// The running StatefulSet pods as `(workload, ordinal, pod)`. Empty, with `any` false, if there is no StatefulSet.
     running: Vec<(AppId, u32, PodId)>,
     any: bool,
-    /// The first that ran twice: app, ordinal, when; and how often it happened.
+    /// The first identity that ran twice at once: its workload, its ordinal and the time.
     pub twice: Option<(AppId, u32, First)>,
-    /// How often.
+    /// How many times a pod started while another with the same identity was running.
     pub times: u64,
 }
 
 impl Identities {
-    /// What runs at the start of a run.
+    /// Creates a tracker with the StatefulSet pods that exist at the start of the run.
     pub fn begin(store: &Store, spec: &Spec) -> Identities {
         let stateful = spec.apps.entries().filter(|(_, app)| app.is_stateful());
         let pods = stateful.flat_map(|(app, _)| store.pods_of(app).iter().map(move |pod| (app, *pod)));
@@ -31,7 +31,7 @@ impl Identities {
         Identities { any: spec.apps.iter().any(|app| app.is_stateful()), running, twice: None, times: 0 }
     }
 
-    /// A fact.
+    /// Updates the running pods from a trace event, and records any duplicate identity.
     pub fn hear(&mut self, heard: &Heard, store: &Store) {
         if !self.any {
             return;

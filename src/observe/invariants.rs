@@ -1,4 +1,4 @@
-//! Invariants of the simulator itself. A breach is our bug (exit 70), never the plan's.
+//! The simulator's self-checks. A failure is a bug in rollproof (exit code 70), never a problem with the upgrade plan.
 
 use std::collections::BTreeMap;
 
@@ -9,119 +9,119 @@ use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
 use crate::world::store::{Endpoint, NodeReady, Phase, Revision, Store};
 
-/// A broken invariant.
+/// A failed simulator self-check.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Broken {
-    /// Time ran backwards.
+    /// Simulated time moved backwards.
     #[error("simulated time moved backwards from {from} to {to}")]
     Time {
-        /// The later moment, heard first.
+        /// The time of the previous trace event.
         from: Time,
-        /// The earlier one.
+        /// The time of the current trace event, which is earlier.
         to: Time,
     },
-    /// A pod was bound twice, or ran where it was not bound.
+    /// A pod was bound to a node twice.
     #[error("pod {pod:?} was bound to {first:?} and then to {second:?}")]
     Binding {
-        /// The pod.
+        /// The pod that was bound twice.
         pod: PodId,
-        /// Its node.
+        /// The node that the pod was first bound to.
         first: NodeId,
-        /// The other.
+        /// The node in the second binding.
         second: NodeId,
     },
-    /// A pod came back after its object was gone.
+    /// A pod changed state after its Pod object had been removed.
     #[error("pod {pod:?} was reported as {what} after its Pod object had been removed")]
     Revenant {
-        /// The pod.
+        /// The removed pod.
         pod: PodId,
-        /// What it did.
+        /// The state change that was reported, such as "bound" or "ready".
         what: &'static str,
     },
-    /// Something happened to a pod before what must have brought it about.
+    /// A pod reached a lifecycle stage before its prerequisite.
     #[error("events out of order: pod {pod:?} was {effect} before it {cause}")]
     Cause {
-        /// The pod.
+        /// The affected pod.
         pod: PodId,
-        /// What happened to it.
+        /// The stage that the pod reached, such as "started".
         effect: &'static str,
-        /// What had not.
+        /// The missing prerequisite, such as "was bound".
         cause: &'static str,
     },
-    /// A process was killed before its shortest grace was over.
+    /// A process was killed before the minimum termination grace period had passed.
     #[error("pod {pod:?} was killed {after} after SIGTERM, before the minimum termination grace period had passed")]
     Grace {
-        /// The pod.
+        /// The pod that was killed.
         pod: PodId,
-        /// From SIGTERM to SIGKILL.
+        /// Time from SIGTERM to SIGKILL.
         after: Span,
     },
-    /// An eviction of a healthy pod was granted past its budget, or not counted there.
+    /// A healthy pod was evicted in violation of its PodDisruptionBudget, or without decrementing it.
     #[error("invalid eviction: pod {pod:?} was evicted {how}")]
     Eviction {
-        /// The pod.
+        /// The evicted pod.
         pod: PodId,
-        /// What is wrong with it.
+        /// Why the eviction was invalid.
         how: &'static str,
     },
-    /// A machine's Node object was Ready as soon as it was there.
+    /// A new node was already Ready when it registered.
     #[error("node {node:?} was already Ready when it registered")]
     Joined {
-        /// The machine.
+        /// The node that registered.
         node: NodeId,
     },
-    /// Requests went missing or came twice.
+    /// A client group's request outcomes do not add up to the number sent.
     #[error(
         "client group {group} sent {sent} requests, but {accounted} are counted as served, lost or otherwise ended"
     )]
     Conservation {
-        /// The group's name.
+        /// The client group's name.
         group: String,
-        /// Requests sent.
+        /// Number of requests sent.
         sent: u64,
-        /// Requests accounted for.
+        /// Number of requests counted as answered, lost, abandoned or in flight.
         accounted: u64,
     },
-    /// The books and what observers were told differ.
+    /// A client group's ledger and the trace disagree on the number of lost requests.
     #[error("client group {group} lost {lost} requests, but the event trace reports {told} lost requests")]
     Told {
-        /// The group's name.
+        /// The client group's name.
         group: String,
-        /// Requests lost.
+        /// Lost requests according to the ledger.
         lost: u64,
-        /// Requests that observers heard of.
+        /// Lost requests according to the trace events.
         told: u64,
     },
-    /// etcd broke a law of Raft.
+    /// The etcd model violated a Raft safety property.
     #[error("etcd violated a Raft safety property: {0}")]
     Raft(String),
-    /// Too many events at one moment: two parts of the model set each other off.
+    /// Too many events occurred at one simulated time, which indicates that components trigger each other in a loop.
     #[error("more than {events} events occurred at {at} without simulated time advancing")]
     ZeroTimeLoop {
-        /// The moment.
+        /// The simulated time at which the loop occurred.
         at: Time,
-        /// How many.
+        /// The number of events that was exceeded.
         events: u64,
     },
 }
 
-/// The shortest time from SIGTERM to SIGKILL. Source: `pkg/kubelet/kuberuntime/kuberuntime_container.go`,
+/// The minimum time from SIGTERM to SIGKILL. Source: `pkg/kubelet/kuberuntime/kuberuntime_container.go`,
 /// minimumGracePeriodInSeconds.
 const GRACE_MIN: Span = Span::secs(2);
 
-/// What has been heard of a pod, one bit each: a run has many pods.
+/// The lifecycle stages that a pod has passed, as bit flags to save memory.
 #[derive(Clone, Copy, Debug, Default)]
 struct Past(u8);
 
 impl Past {
-    /// Its creation was: of pods that are there from the beginning, causes lie before the run.
+    /// The pod was created during the run. Initial pods skip the ordering checks, because their history is not traced.
     const CREATED: Past = Past(1);
     const BOUND: Past = Past(1 << 1);
     const STARTED: Past = Past(1 << 2);
     const LISTENED: Past = Past(1 << 3);
     const READY: Past = Past(1 << 4);
     const GONE: Past = Past(1 << 5);
-    /// Its container has ended, and no other was started since.
+    /// The pod's container has exited and has not been restarted.
     const ENDED: Past = Past(1 << 6);
 
     fn has(self, what: Past) -> bool {
@@ -132,32 +132,32 @@ impl Past {
     }
 }
 
-/// Watches the fact stream.
+/// Runs the simulator's self-checks on the stream of trace events.
 #[derive(Clone, Debug, Default)]
 pub struct Invariants {
     last: Time,
     pods: IdVec<PodId, Past>,
-    /// When containers were last told to end; of pods that are gone with their containers, nobody asks any more.
+    /// When each pod last received SIGTERM. An entry is dropped once the Pod object and its container are both gone.
     sigterms: BTreeMap<PodId, Time>,
-    /// Machines launched in this run that have not registered yet.
+    /// Instances launched in this run that have not yet registered as nodes.
     launched: Vec<NodeId>,
-    /// Lost requests heard of, by client group.
+    /// Lost requests reported in trace events, by client group.
     lost: Vec<u64>,
-    /// By app: whether it has a readiness probe.
+    /// For each workload, whether it has a readiness probe.
     probed: Vec<bool>,
 }
 
 impl Invariants {
-    /// Invariants of runs of this cluster.
+    /// Creates the self-checks for a run of this cluster.
     pub fn new(spec: &Spec) -> Invariants {
         let probed = spec.apps.iter().map(|app| app.readiness.is_some()).collect();
         Invariants { probed, ..Invariants::default() }
     }
 
-    /// Checks a fact, with the store as the step that told of it left it.
+    /// Checks a trace event. `store` must be in the state left by the simulation step that emitted the event.
     ///
     /// # Errors
-    /// The broken invariant.
+    /// Returns the self-check that failed.
     pub fn hear(&mut self, heard: &Heard, store: &Store) -> Result<(), Broken> {
         if heard.at < self.last {
             return Err(Broken::Time { from: self.last, to: heard.at });
@@ -208,13 +208,13 @@ impl Invariants {
                 self.lost.resize(groups, 0);
                 self.lost[group.index()] += count;
             }
-            // An observer hears what it checks; a new kind of fact is none of its business.
+            // Other trace events, including any added later, are not checked.
             _ => {}
         }
         Ok(())
     }
 
-    /// Lost requests of a client group that observers were told of.
+    /// Returns the number of the client group's lost requests that trace events have reported.
     pub fn told(&self, group: GroupId) -> u64 {
         self.lost.get(group.index()).copied().unwrap_or(0)
     }
@@ -251,7 +251,7 @@ impl Invariants {
     }
 
     fn killed(&mut self, pod: PodId, at: Time) -> Result<(), Broken> {
-        // None at all, where nobody told it to end.
+        // A kill without a preceding SIGTERM counts as a grace period of zero.
         let after = self.sigterms.get(&pod).map_or(Span::ZERO, |sigterm| at.since(*sigterm));
         match after < GRACE_MIN {
             true => Err(Broken::Grace { pod, after }),
@@ -264,7 +264,7 @@ impl Invariants {
         self.forget(pod);
     }
 
-    /// Of a pod that is gone with its container nobody will be told to end.
+    /// Drops the pod's SIGTERM time once its Pod object and its container are both gone.
     fn forget(&mut self, pod: PodId) {
         let past = *self.past(pod);
         if past.has(Past::GONE) && past.has(Past::ENDED) {
@@ -282,7 +282,7 @@ impl Invariants {
     }
 }
 
-/// A healthy pod under a budget goes only at the price of one of the disruptions allowed in that same revision.
+/// Checks that evicting a healthy pod decremented its PodDisruptionBudget's `disruptionsAllowed` in the same revision.
 /// Source: `pkg/registry/core/pod/storage/eviction.go`, checkAndDecrement.
 fn evicted(pod: PodId, store: &Store) -> Result<(), Broken> {
     let old = store.pods().before(pod).filter(|old| old.is_healthy() && old.phase == Phase::Running);
@@ -316,7 +316,8 @@ mod tests {
 
     const POD: PodId = PodId(0);
 
-    /// A store with one ready pod of the app `web`, which has a readiness probe and a budget; and what watches it.
+    /// Returns a store with one ready `web` pod, which has a readiness probe and a PodDisruptionBudget, and its
+    /// self-checks.
     fn scene() -> (Store, Invariants) {
         let spec = small_spec();
         let mut store = Store::new(&spec);
@@ -331,7 +332,7 @@ mod tests {
         assert!(store.apply(&change, Time::ZERO).is_ok(), "{change:?}");
     }
 
-    /// Facts one nanosecond after the other; what the last of them breaks.
+    /// Checks `facts` one nanosecond apart and returns the result for the last. All earlier ones must pass.
     fn last(store: &Store, invariants: &mut Invariants, facts: &[Fact]) -> Result<(), Broken> {
         let mut result = Ok(());
         for fact in facts {

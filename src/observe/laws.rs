@@ -1,4 +1,5 @@
-//! Plan laws: what a zero-downtime upgrade must keep. A breach refutes the plan. One entry each in [`CATALOG`].
+//! The invariants ("laws") that a zero-downtime upgrade must satisfy, listed in [`CATALOG`]. A violation refutes the
+//! plan.
 
 use super::availability;
 use super::figures::{Figures, First};
@@ -7,49 +8,50 @@ use crate::config::Entry;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
 
-/// How a plan ended.
+/// How an upgrade ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// All units are at their target.
+    /// Everything was upgraded to its target version.
     Completed,
-    /// The tool gave up, with this message.
+    /// The upgrade tool failed with this message.
     Failed(String),
-    /// Nothing new can happen; what blocks.
+    /// The upgrade can make no further progress. The string describes what blocks it.
     Stalled(String),
-    /// The horizon came first; what it waited for.
+    /// The simulated time limit was reached. The string describes what the upgrade was waiting for.
     Horizon(String),
 }
 
 /// Whether the upgrade must complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Completion {
-    /// One that fails or stalls misses the objective.
+    /// An upgrade that fails or stalls violates the objective.
     MustComplete,
-    /// It may fail or stall as long as nothing else is broken.
+    /// The upgrade may fail or stall, as long as no other invariant is violated.
     MayStopSafely,
 }
 
-/// What a plan is held to.
+/// The limits and invariants that an upgrade plan is checked against.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Objective {
-    /// Most requests that may be lost; `None`: any number.
+    /// Maximum number of lost requests. `None` means no limit.
     pub max_lost: Option<u64>,
-    /// Longest exposure, over all groups; `None`: any.
+    /// Maximum time at risk of dropping requests, across all client groups. `None` means no limit.
     pub max_exposed: Option<Span>,
-    /// Most breaks of etcd's quorum; `None`: any number.
+    /// Maximum number of times that etcd may lose quorum. `None` means no limit.
     pub quorum_breaks: Option<u64>,
-    /// Longest time in which no API request can succeed; `None`: any.
+    /// Maximum length of a single Kubernetes API outage. `None` means no limit.
     pub max_api_gap: Option<Span>,
-    /// Time, in all, in which some API requests can fail while others succeed; `None`: any.
+    /// Maximum total time during which some API requests can fail while others succeed. `None` means no limit.
     pub max_api_degraded: Option<Span>,
     /// Whether the upgrade must complete.
     pub completion: Completion,
-    /// Names of the laws that the verdict goes by, of [`CATALOG`].
+    /// Names of the invariants in [`CATALOG`] that determine the verdict.
     pub laws: Vec<&'static str>,
 }
 
 impl Default for Objective {
-    /// No exposure, no quorum break, no skew or true budget violation, and the upgrade completes.
+    /// Enables all invariants: no lost requests, no time at risk, no quorum loss, and the upgrade must complete. API
+    /// downtime is not limited.
     fn default() -> Self {
         Objective {
             max_lost: Some(0),
@@ -63,47 +65,47 @@ impl Default for Objective {
     }
 }
 
-/// What a finished run shows.
+/// The results of a finished run, against which invariants are checked.
 #[derive(Clone, Debug)]
 pub struct Evidence<'a> {
-    /// Counts.
+    /// The statistics collected during the run.
     pub figures: &'a Figures,
-    /// The time during which some group's request could have been lost.
+    /// Total time during which any client group was at risk of dropping requests.
     pub exposed: Span,
-    /// Lost requests.
+    /// Total number of lost requests.
     pub lost: u64,
-    /// How the plan ended, and when.
+    /// How and when the upgrade ended.
     pub ending: (&'a Ending, Time),
-    /// The end of the run.
+    /// When the run ended.
     pub end: Time,
-    /// Whether etcd can be observed.
+    /// Whether etcd is observable. If not, the quorum invariant is skipped.
     pub etcd_visible: bool,
-    /// What was asked for.
+    /// The specification of the simulated cluster.
     pub spec: &'a Spec,
 }
 
-/// A broken law.
+/// A violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Breach {
-    /// When it first broke, and in which event.
+    /// The time and simulation event of the first violation.
     pub first: First,
-    /// In a sentence.
+    /// A one-sentence description of the violation.
     pub message: String,
 }
 
-/// A plan law.
+/// A built-in invariant that an upgrade plan must satisfy.
 #[derive(Debug)]
 pub struct Law {
-    /// Its name and what it says.
+    /// The invariant's name and documentation.
     pub entry: Entry,
-    /// Its first breach, if any.
+    /// Checks a finished run and returns the first violation, if any.
     pub judge: fn(&Evidence<'_>, &Objective) -> Option<Breach>,
-    /// Whether a fact is one that broke it, at which the chain of its causes ends.
+    /// Whether a trace event is of the kind that violates this invariant. The causal chain ends at such an event.
     pub shows: fn(&Fact) -> bool,
 }
 
 impl Law {
-    /// Its name.
+    /// Returns the invariant's name.
     pub fn name(&self) -> &'static str {
         self.entry.name
     }
@@ -118,20 +120,20 @@ const fn entry(
     Entry { name, about, details, settings: &[], sources }
 }
 
-/// etcd keeps its majority.
+/// Name of the invariant that limits how often etcd loses quorum.
 pub const ETCD_QUORUM: &str = "etcd-quorum";
-/// No request could have been lost.
+/// Name of the invariant that limits the time at risk of dropping requests.
 pub const NO_EXPOSURE: &str = "no-exposure";
-/// No request was lost.
+/// Name of the invariant that limits the number of lost requests.
 pub const NO_LOSS: &str = "no-loss";
-/// The API stays in reach.
+/// Name of the invariant that limits Kubernetes API outages and degradation.
 pub const API_PATH: &str = "api-path";
-/// Apps are there when the upgrade has ended.
+/// Name of the invariant that workloads are available after the upgrade.
 pub const AVAILABILITY: &str = "availability";
-/// The upgrade ends as it should.
+/// Name of the invariant that the upgrade completes.
 pub const COMPLETION: &str = "completion";
 
-/// All plan laws, the most telling first. The default objective asks for each.
+/// All built-in invariants, most informative first. The default objective enables all of them.
 pub static CATALOG: &[Law] = &[
     Law {
         entry: entry(
@@ -258,18 +260,18 @@ pub static CATALOG: &[Law] = &[
     },
 ];
 
-/// The law of this name.
+/// Looks up a built-in invariant by name.
 pub fn find(name: &str) -> Option<&'static Law> {
     CATALOG.iter().find(|law| law.name() == name)
 }
 
-/// Whether a fact is one that broke the law of this name. Of a law of one's own only the moment is known: any fact of
-/// it.
+/// Whether a trace event is of the kind that violates the named invariant. Always `true` for a custom invariant, for
+/// which only the time of the violation is known.
 pub fn shows(name: &str, fact: &Fact) -> bool {
     find(name).is_none_or(|law| (law.shows)(fact))
 }
 
-/// The start of a run, for what was so from the start.
+/// The start of the run, used when no first occurrence was recorded.
 const START: First = First { at: Time::ZERO, event: 0 };
 
 fn quorum(evidence: &Evidence<'_>, objective: &Objective) -> Option<Breach> {
@@ -365,7 +367,7 @@ fn identity(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
 }
 
 fn available(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
-    // Before its end nobody can say what a plan leaves behind.
+    // Availability after the upgrade cannot be judged if the time limit was reached first.
     if matches!(evidence.ending.0, Ending::Horizon(_)) {
         return None;
     }

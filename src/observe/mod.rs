@@ -1,4 +1,4 @@
-//! Floor 4, third wall: observers hear facts; they can neither schedule nor draw.
+//! Observers, which consume trace events (`Fact`s). They cannot schedule events or take random samples.
 
 pub mod availability;
 pub mod causes;
@@ -17,29 +17,29 @@ pub(crate) mod unheard;
 use crate::base::{Span, Time};
 use crate::world::messages::fact::Fact;
 
-/// A moment's facts reach observers one by one, with the event that was being stepped.
+/// A trace event as delivered to observers, with its time and the simulation event that emitted it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Heard {
-    /// The moment.
+    /// The simulated time of the trace event.
     pub at: Time,
-    /// The event that was being stepped.
+    /// The ID of the simulation event that was being processed.
     pub event: u64,
     /// What happened.
     pub fact: Fact,
 }
 
-/// Adds up the time during which something is so.
+/// Accumulates the time during which a condition is true.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lasting {
     since: Option<Time>,
     total: Span,
     longest: Span,
-    /// How often it began.
+    /// How many times the condition became true.
     times: u64,
 }
 
 impl Lasting {
-    /// It is so from now on, or not.
+    /// Records whether the condition is true from `now` on.
     pub fn set(&mut self, so: bool, now: Time) {
         match (self.since, so) {
             (None, true) => {
@@ -57,7 +57,7 @@ impl Lasting {
         self.total += lasted;
         self.longest = self.longest.max(lasted);
     }
-    /// Total time, longest stretch, and how often it began, if the run ends now.
+    /// Returns the total time, the longest period and the number of periods, as if the run ended at `now`.
     pub fn figures(mut self, now: Time) -> (Span, Span, u64) {
         self.set(false, now);
         (self.total, self.longest, self.times)

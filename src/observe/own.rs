@@ -1,4 +1,4 @@
-//! Laws of one's own: conditions on the truth that a plan is held to beside those of the catalogue.
+//! Custom invariants: user-defined conditions on the cluster state, checked in addition to the built-in ones.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 use crate::world::store::{NodeReady, Store};
 
-/// What is so at a moment of a run, to be looked at only. Nobody in the cluster knows all of it.
+/// A read-only view of the actual cluster state at one time, which no single component in the cluster has.
 #[derive(Clone, Copy, Debug)]
 pub struct Truth<'a> {
     at: Time,
@@ -20,7 +20,7 @@ pub struct Truth<'a> {
 }
 
 impl<'a> Truth<'a> {
-    /// What is so at this moment.
+    /// Creates a view of the cluster state at time `at`.
     pub const fn new(at: Time, figures: &'a Figures, store: &'a Store, spec: &'a Spec) -> Truth<'a> {
         Truth { at, figures, store, spec }
     }
@@ -28,36 +28,36 @@ impl<'a> Truth<'a> {
     pub fn time(&self) -> Span {
         self.at.since(Time::ZERO)
     }
-    /// Pods of this app that are Ready and not on their way out; `None`: no app has this name.
+    /// Returns the number of the workload's pods that are Ready and not terminating, or `None` for an unknown name.
     pub fn ready(&self, app: &str) -> Option<u32> {
         self.app(app).map(|app| self.figures.apps[app].healthy)
     }
-    /// Pods that this app is meant to have now; `None`: no app has this name.
+    /// Returns the workload's current desired replica count, or `None` for an unknown name.
     pub fn wanted(&self, app: &str) -> Option<u32> {
         self.app(app).map(|app| self.store.deployments().now(app).replicas)
     }
-    /// Names of all apps, in the order of the scenario.
+    /// Returns the names of all workloads, in scenario order.
     pub fn apps(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         self.spec.apps.iter().map(|app| app.name.as_str())
     }
-    /// Voters of etcd that are up beyond a majority; below zero without a majority.
+    /// Returns etcd's failure tolerance: voting members up, minus the quorum size. Negative without quorum.
     pub fn etcd_margin(&self) -> i64 {
         self.figures.quorum.margin
     }
-    /// Nodes that are registered, masters among them.
+    /// Returns the number of registered nodes, including control-plane nodes.
     pub fn nodes(&self) -> usize {
         self.count(|_| true)
     }
-    /// Nodes whose Ready condition is true, masters among them.
+    /// Returns the number of Ready nodes, including control-plane nodes.
     pub fn ready_nodes(&self) -> usize {
         self.count(|ready| ready == NodeReady::True)
     }
-    /// Users' requests that have been told to be lost so far. Losses are told when their interval is settled, which is
-    /// no later than the end of the run.
+    /// Returns the number of client requests reported as lost so far. Losses are counted per interval, so they can be
+    /// reported late, but no later than the end of the run.
     pub fn lost(&self) -> u64 {
         self.figures.lost
     }
-    /// Steps of the plan that have begun and not ended.
+    /// Returns the number of upgrade steps in progress.
     pub fn steps_under_way(&self) -> usize {
         self.figures.steps.iter().filter(|step| step.end.is_none()).count()
     }
@@ -70,7 +70,7 @@ impl<'a> Truth<'a> {
     }
 }
 
-/// When a law's condition must be so.
+/// When a custom invariant's condition must be true.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum When {
     Always,
@@ -78,8 +78,8 @@ enum When {
     Sometimes,
 }
 
-/// A law of one's own: a name, a condition on the [`Truth`], and when it must be so. The condition is asked at the start
-/// and after every fact, with or without history kept; it must answer alike whenever the truth is alike.
+/// A custom invariant: a name, a condition on the [`Truth`], and when the condition must be true. It is evaluated at
+/// the start and after every trace event, even if no trace is recorded. It must depend only on the cluster state.
 ///
 /// ```
 /// use rollproof::api::{App, Law, Pool};
@@ -116,57 +116,58 @@ impl fmt::Debug for Law {
 }
 
 impl Law {
-    /// It must be so at every moment; the first at which it is not refutes the plan.
+    /// Creates an invariant that must be true at all times. The first violation refutes the plan.
     pub fn always(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
         Law { name: name.into(), when: When::Always, holds: Arc::new(holds) }
     }
-    /// It must be so at some moment of every run; a run that ends without one refutes the plan at its end.
+    /// Creates an invariant that must be true at least once per run. Otherwise, the plan is refuted at the end of the
+    /// run.
     pub fn eventually(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
         Law { name: name.into(), when: When::Eventually, holds: Arc::new(holds) }
     }
-    /// What a run must have been through to say anything: one that ends without such a moment is undecided.
+    /// Creates a coverage condition. A run in which it is never true is undecided.
     pub fn sometimes(name: &str, holds: impl Fn(&Truth<'_>) -> bool + Send + Sync + 'static) -> Law {
         Law { name: name.into(), when: When::Sometimes, holds: Arc::new(holds) }
     }
-    /// Its name.
+    /// Returns the invariant's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 }
 
-/// Laws over a run under way.
+/// Tracks custom invariants during a run.
 #[derive(Clone, Debug)]
 pub struct Watched {
-    /// Each with the first moment at which it was broken (`always`) or met (the others).
+    /// Each invariant with the first time that it was violated (`always`) or satisfied (`eventually`, `sometimes`).
     laws: Vec<(Law, Option<First>)>,
 }
 
-/// What a run has shown of a law.
+/// The result for a custom invariant that did not pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Shown {
-    /// It is broken.
+    /// The invariant was violated.
     Broken(Breach),
-    /// The run never came to what it must have been through.
+    /// The condition of a `sometimes` invariant was never true.
     NotExercised(Breach),
 }
 
 impl Watched {
-    /// These laws at the start of a run.
+    /// Starts tracking these custom invariants.
     pub fn new(laws: &[Law]) -> Watched {
         Watched { laws: laws.iter().map(|law| (law.clone(), None)).collect() }
     }
-    /// Whether there is no law.
+    /// Whether there are no custom invariants.
     pub fn is_empty(&self) -> bool {
         self.laws.is_empty()
     }
-    /// Asks each law that is not settled yet.
+    /// Evaluates every invariant whose result is not yet decided.
     pub fn ask(&mut self, truth: &Truth<'_>, event: u64) {
         for (law, first) in self.laws.iter_mut().filter(|(_, first)| first.is_none()) {
             let settles = (law.holds)(truth) != (law.when == When::Always);
             *first = settles.then_some(First { at: truth.at, event });
         }
     }
-    /// What a run that ends at `end` has shown, by the names of the laws, where they are not kept.
+    /// Returns the name and result of each invariant that did not pass in a run that ends at `end`.
     pub fn shown(&self, end: Time) -> impl Iterator<Item = (&str, Shown)> {
         self.laws.iter().filter_map(move |(law, first)| {
             let breach =

@@ -1,42 +1,42 @@
-//! What measuring clients saw: per probe and target, requests by their ends, and the longest time without a good one.
+//! Synthetic probe results per probe and target: request outcomes and the longest time without a success.
 
 use std::collections::BTreeMap;
 
 use crate::base::{Span, Time};
 use crate::world::ids::{MasterId, ProbeId};
 
-/// A request that takes longer than this is slow. The border that our measurements of a real cluster use.
+/// A probe request that takes longer than this counts as slow. Matches the threshold in our real-cluster measurements.
 const SLOW: Span = Span::millis(500);
 
-/// The requests of one probe to one target.
+/// The results of one synthetic probe against one target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Series {
-    /// Answered well and in time.
+    /// Number of requests that succeeded before their timeout.
     pub ok: u64,
-    /// Failed, or without an answer in time.
+    /// Number of requests that failed or timed out.
     pub failed: u64,
-    /// Answered well after more than half a second.
+    /// Number of successful requests that took more than 500 ms.
     pub slow: u64,
-    /// The longest that a good answer took.
+    /// The latency of the slowest successful request.
     pub slowest: Span,
     /// When the first and the last failed request were sent.
     pub failed_sent: Option<(Time, Time)>,
     /// The longest that a failed request took to fail.
     pub fail_after: Span,
-    /// The longest time between two good answers, and when it began.
+    /// The length and start of the longest time between two successful responses.
     pub longest_gap: Option<(Span, Time)>,
-    /// The last good answer.
+    /// When the last successful response arrived.
     last_ok: Option<Time>,
 }
 
-/// The requests of all probes.
+/// The results of all synthetic probes, by probe and target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Probed {
     series: BTreeMap<(ProbeId, Option<MasterId>), Series>,
 }
 
 impl Probed {
-    /// A request of a probe to a target has ended, `took` after it was `sent`.
+    /// Records a probe request that was sent at `sent` and ended after `took`.
     pub fn hear(&mut self, of: (ProbeId, Option<MasterId>), sent: Time, ok: bool, took: Span) {
         let series = self.series.entry(of).or_default();
         match ok {
@@ -45,7 +45,7 @@ impl Probed {
         }
     }
 
-    /// The requests of one probe to one target, so far.
+    /// Returns a probe's results so far for one API server, or for the load balancer if `target` is `None`.
     pub fn of(&self, probe: ProbeId, target: Option<MasterId>) -> Series {
         self.series.get(&(probe, target)).copied().unwrap_or_default()
     }
@@ -90,7 +90,7 @@ mod tests {
         probed.hear(of, at(0), true, Span::millis(5));
         probed.hear(of, at(20), true, Span::millis(5));
         probed.hear(of, at(900), true, Span::millis(700));
-        // Sent before, heard after: it ends no gap.
+        // These failures were sent earlier but are recorded later. They do not affect the longest gap.
         probed.hear(of, at(60), false, Span::secs(7));
         probed.hear(of, at(40), false, Span::secs(7));
         let series = probed.of(ProbeId(0), None);

@@ -1,4 +1,4 @@
-//! Facts in words, and the chain of causes that led to one.
+//! Renders trace events (`Fact`s) and their causal chains as text.
 
 pub use super::causes::leading_to;
 use super::trace::{Names, Record, Trace};
@@ -8,7 +8,7 @@ use crate::world::messages::fact::{Fact, RolloutStage, StepPhase, Unit};
 use crate::world::store::{Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
-/// Most lines of a chain: its root and its last steps are kept.
+/// Maximum number of events shown in a causal chain. The root cause and the latest events are kept.
 const CHAIN_MAX: usize = 12;
 
 fn pod(names: &Names, pod: PodId) -> &str {
@@ -32,7 +32,7 @@ fn unit(names: &Names, unit: Unit) -> String {
     }
 }
 
-/// A fault's kind and target, where they are known.
+/// Returns a suffix with the fault's kind and target, or an empty string if they are unknown.
 fn named(names: &Names, fault: FaultId) -> String {
     names.faults.get(fault.index()).map_or_else(String::new, |name| format!(": {name}"))
 }
@@ -44,7 +44,7 @@ fn component(component: Component) -> &'static str {
     }
 }
 
-/// The start of an upgrade phase of a node, a node pool, the control plane or the cluster.
+/// Describes the start of an upgrade phase for a node, a node pool, the control plane or the cluster.
 fn phase_started(unit: &str, phase: StepPhase) -> String {
     match phase {
         StepPhase::Premarked => format!("preparation of {unit} for the upgrade started"),
@@ -118,7 +118,7 @@ fn of_node(fact: &Fact, names: &Names) -> Option<String> {
     })
 }
 
-/// What happens to a master's process.
+/// Describes an event of a control-plane process; `None` for other events.
 fn of_master(fact: &Fact) -> Option<String> {
     let at = |master: MasterId| format!("on master-{}", master.index() + 1);
     Some(match *fact {
@@ -156,7 +156,7 @@ fn of_master(fact: &Fact) -> Option<String> {
     })
 }
 
-/// An API client that is served, or no longer.
+/// Describes an API client gaining or losing access to the API server; `None` for other events.
 fn of_client(fact: &Fact, names: &Names) -> Option<String> {
     let Fact::ClientServed { client, served } = *fact else { return None };
     let who = match client {
@@ -173,7 +173,7 @@ fn of_client(fact: &Fact, names: &Names) -> Option<String> {
     })
 }
 
-/// How far an app's rollout has come.
+/// Describes a stage of a workload's rollout.
 fn rollout(app: &str, stage: RolloutStage, percent: u32) -> String {
     match stage {
         RolloutStage::Began => format!("rollout of a new version of {app} started"),
@@ -185,14 +185,14 @@ fn rollout(app: &str, stage: RolloutStage, percent: u32) -> String {
     }
 }
 
-/// A launch that was refused.
+/// Describes a refused instance launch; `None` for other events.
 fn of_cloud(fact: &Fact) -> Option<String> {
     let Fact::LaunchRefused { pool, slot, why } = *fact else { return None };
     let group = pool.map_or("the control plane".to_owned(), |pool| format!("node pool {}", pool.index() + 1));
     Some(format!("failed to launch node {} of {group}: {}", slot + 1, why.name()))
 }
 
-/// What users notice.
+/// Describes lost or at-risk client requests; `None` for other events.
 fn of_users(fact: &Fact, names: &Names) -> Option<String> {
     let at_pod = |of: Option<PodId>| of.map_or(String::new(), |of| format!(" at pod {}", pod(names, of)));
     let group = |group| names.groups.get(group).map_or("a client group", String::as_str);
@@ -223,7 +223,7 @@ fn of_users(fact: &Fact, names: &Names) -> Option<String> {
     })
 }
 
-/// A fact in words.
+/// Describes a trace event in one sentence.
 pub fn fact(fact: &Fact, names: &Names) -> String {
     if let Some(words) = of_pod(fact, names).or_else(|| of_node(fact, names)) {
         return words;
@@ -288,7 +288,7 @@ fn line(record: &Record, names: &Names) -> String {
     format!("{} {}", record.at, fact(&record.fact, names))
 }
 
-/// The chain of causes that led to what `wanted` picks out first: one line each, root first.
+/// Returns the causal chain of the first trace event that matches `wanted`, one line per event, root cause first.
 pub fn chain(trace: &Trace, wanted: impl Fn(&Record) -> bool) -> Vec<String> {
     let Some(last) = trace.records.iter().position(wanted) else { return Vec::new() };
     let places = leading_to(trace, last);

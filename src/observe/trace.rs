@@ -1,70 +1,70 @@
-//! A run's whole history: facts with their times and causes, for drawings and explanations.
+//! A run's full trace: events with their times and causes, used for charts and explanations.
 
 use std::collections::BTreeMap;
 
 use crate::base::{IdVec, Rate, Time};
 use crate::world::ids::{AppId, GroupId, MasterId, NodeId, PodId, WebhookId};
 
-/// A fact and where it came from.
+/// A trace event with its time and the simulation event that emitted it.
 pub use super::Heard as Record;
 
-/// Labels of everything in a run, for people.
+/// Display names of the objects in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
-    /// `master-1`, `workers-2`, `workers-2.1` for its first replacement.
+    /// Node names, such as `master-1`, `workers-2`, or `workers-2.1` for its first replacement.
     pub nodes: IdVec<NodeId, String>,
-    /// For each machine the master whose place it takes, if any.
+    /// For each node, its position in the control plane, or `None` for a worker.
     pub master_of: IdVec<NodeId, Option<MasterId>>,
-    /// `web-7`.
+    /// Pod names, such as `web-7`.
     pub pods: IdVec<PodId, String>,
-    /// App of each pod.
+    /// The workload of each pod.
     pub app_of: IdVec<PodId, AppId>,
-    /// `web`.
+    /// Workload names, such as `web`.
     pub apps: IdVec<AppId, String>,
-    /// Admission webhooks.
+    /// Admission webhook names.
     pub webhooks: IdVec<WebhookId, String>,
-    /// `web/new`.
+    /// Client group names, such as `web/new`.
     pub groups: IdVec<GroupId, String>,
-    /// `etcd-member-stop at master-2`.
+    /// Fault descriptions, such as `etcd-member-stop at master-2`.
     pub faults: Vec<String>,
 }
 
-/// A run's whole history.
+/// The full recorded history of a run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Trace {
-    /// Facts in order.
+    /// Trace events in emission order.
     pub records: Vec<Record>,
-    /// For each event its cause: the event that scheduled it; an event that is its own cause is a root.
+    /// For each simulation event, the ID of the event that scheduled it. A root event has its own ID.
     pub parents: Vec<u32>,
-    /// Where each event's facts begin in `records`, in order of the events.
+    /// The index in `records` of each simulation event's first trace event, in event order.
     pub by_event: Vec<u32>,
-    /// Labels.
+    /// Display names of the nodes, pods and other objects.
     pub names: Names,
-    /// The end of the run.
+    /// When the run ended.
     pub end: Time,
-    /// Version of each machine (`1.14.10`), by node.
+    /// The Kubernetes version of each node, such as `1.14.10`.
     pub versions: IdVec<NodeId, crate::base::Version>,
-    /// The machine that each pod was bound to, if it was.
+    /// The node that each pod was bound to, if any.
     pub hosts: IdVec<PodId, Option<NodeId>>,
-    /// Masters.
+    /// Number of control-plane nodes.
     pub masters: u32,
-    /// Places of `RulesProgrammed` in `records` where the slices of the app had moved on meanwhile, and by how many
-    /// changes.
+    /// For each `RulesProgrammed` event that was already out of date, its index in `records` and the number of
+    /// EndpointSlice changes that it missed.
     pub behind: BTreeMap<u32, u32>,
-    /// Term and last log entry of each etcd member, looked at once a second at most, where they have changed.
+    /// Each etcd member's Raft term and last log index, sampled at most once per second and stored only on change.
     pub logs: Vec<(Time, Vec<(u64, u64)>)>,
-    /// Requests a second that all users send, from each moment on.
+    /// The total client request rate, recorded at each time that it changes.
     pub rates: Vec<(Time, Rate)>,
 }
 
 impl Trace {
-    /// The event that scheduled this one; roots have none.
+    /// Returns the simulation event that scheduled `event`, or `None` for a root.
     pub fn parent(&self, event: u64) -> Option<u64> {
         let parent = *self.parents.get(usize::try_from(event).ok()?)?;
         (u64::from(parent) != event).then_some(u64::from(parent))
     }
 
-    /// The facts of one event, with their places in `records`.
+    /// Returns the trace events that one simulation event emitted, with their indices in `records`.
     pub fn facts_of(&self, event: u64) -> impl Iterator<Item = (usize, &Record)> {
         let found = self.by_event.binary_search_by_key(&event, |place| self.records[*place as usize].event);
         let start = found.map_or(self.records.len(), |found| self.by_event[found] as usize);

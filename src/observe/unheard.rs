@@ -1,7 +1,7 @@
-//! Why an exposure lasted: somebody who has to pass the news on was away.
+//! Explains a long time at risk by an outage of a component that propagates pod status.
 //!
-//! News of a pod goes from its kubelet through the controller manager to kube-proxies and routers. A chain of causes tells
-//! how an exposure began; that one of these heard nothing meanwhile is no event in it.
+//! Pod status flows from the kubelet through kube-controller-manager to kube-proxy and routers. A causal chain shows
+//! how the risk began, but not that one of these components was unavailable while it lasted.
 
 use super::trace::Trace;
 use crate::base::Span;
@@ -10,11 +10,11 @@ use crate::world::messages::fact::Fact;
 use crate::world::store::{ApiError, Component};
 use crate::world::tables::watch::ClientKind;
 
-/// An absence is told if it fills more than one of so many parts of the exposure. Our choice: a change of leaders
-/// (17 s) counts in the 100 s for which a lost node then goes unnoticed, a connection that is made anew does not.
+/// A component's outage is reported if it overlaps more than `1 / LEAST_PART` of the time at risk. Chosen so that a
+/// leader change (17 s) counts within the 100 s for which a lost node then goes unnoticed, but a reconnect does not.
 const LEAST_PART: u64 = 10;
 
-/// From the fact at one place of the history to that at another, or to the end of the run.
+/// The period between two trace events, given as indices into the trace. `to` is `None` if it lasts until the run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stretch {
     pub(crate) from: usize,
@@ -32,25 +32,25 @@ impl Stretch {
         self.shared_with(self, trace)
     }
 
-    /// The last request to the API that timed out in it: news may have hung there, too.
+    /// Returns the index of the last API request that timed out in this period, which may also have delayed updates.
     pub(crate) fn last_time_out(self, trace: &Trace) -> Option<usize> {
         let mut places = self.from..self.to.unwrap_or(trace.records.len());
         places.rfind(|place| trace.records[*place].fact == Fact::ApiFailed { error: ApiError::Timeout })
     }
 }
 
-/// The longest exposure of a run, and the absence that tells most about it.
+/// A run's longest period at risk of dropping requests, and the component outage that best explains it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unheard {
     pub(crate) exposure: Stretch,
     pub(crate) absence: Stretch,
 }
 
-/// Who passes news of pods on.
+/// A component that propagates pod status.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Messenger {
     Client(ClientKind),
-    /// Whichever leads.
+    /// The current kube-controller-manager leader.
     ControllerManager,
 }
 
@@ -62,7 +62,7 @@ impl Messenger {
 }
 
 impl Unheard {
-    /// Nothing where nobody was away for long.
+    /// Finds the outage that best explains the longest period at risk. Returns `None` if no outage overlaps it enough.
     pub(crate) fn of(trace: &Trace) -> Option<Unheard> {
         let exposures = stretches(trace, |fact| match *fact {
             Fact::ExposureBegan { group, pod, loss } => Some(((group, pod, loss), true)),
@@ -74,7 +74,8 @@ impl Unheard {
         let absences = stretches(trace, |fact| away(fact, host)).into_iter().filter_map(|(who, absence)| {
             let (back, shared) = (absence.to?, absence.shared_with(exposure, trace));
             let was_awaited = exposure.to.is_none_or(|end| back < end);
-            // Whoever is lost with the pod's own machine is how it began, unless its end had to wait for them.
+            // A component on the pod's own node failed with it, so report it only if the risk lasted until it
+            // recovered.
             let tells = shared * LEAST_PART > exposure.length(trace) && (was_awaited || !who.runs_on(host));
             tells.then_some(((was_awaited, shared), absence))
         });
@@ -82,7 +83,8 @@ impl Unheard {
     }
 }
 
-/// Who goes away with this fact (`true`) or is back, of those who tell of pods on this host.
+/// Returns the component that this event makes unavailable (`true`) or available again, if it propagates the status of
+/// pods on `host`.
 fn away(fact: &Fact, host: Option<NodeId>) -> Option<(Messenger, bool)> {
     match *fact {
         Fact::ClientServed { client, served } => {
@@ -99,7 +101,7 @@ fn away(fact: &Fact, host: Option<NodeId>) -> Option<(Messenger, bool)> {
     }
 }
 
-/// All stretches of the things that facts begin (`true`) and end.
+/// Pairs start and end events into periods. `edge` maps an event to its subject and `true` for a start.
 fn stretches<T: PartialEq>(trace: &Trace, edge: impl Fn(&Fact) -> Option<(T, bool)>) -> Vec<(T, Stretch)> {
     let (mut all, mut open) = (Vec::new(), Vec::<(T, usize)>::new());
     for (place, record) in trace.records.iter().enumerate() {
