@@ -1,4 +1,4 @@
-//! What befalls the API: its servers, their load balancer and the paths to and from them.
+//! Faults of the API servers, their load balancer and their network paths.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
 use super::process::{SIGNAL, stopped};
@@ -8,7 +8,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::world::components::api::ApiDisturbance;
 use crate::world::messages::disturbance::{Disturbance, MasterProcess};
 
-/// An API server crashes.
+/// The fault in which a kube-apiserver process crashes and restarts.
 pub(super) static API_SERVER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-server-crash",
@@ -32,7 +32,7 @@ fn api_server_crash(values: &Values, victim: Victim) -> Option<Strike> {
     stopped(values, victim, MasterProcess::ApiServer)
 }
 
-/// An API server is overloaded.
+/// The fault in which an overloaded API server delays every write.
 pub(super) static API_OVERLOAD: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-overload",
@@ -71,7 +71,7 @@ fn api_overload(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// Health checks of an API server flap.
+/// The fault in which the load balancer's health checks of a healthy API server flap.
 pub(super) static LOAD_BALANCER_FLAP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "load-balancer-flap",
@@ -123,7 +123,7 @@ fn load_balancer_flap(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// The API's load balancer is slow to act.
+/// The fault in which the API load balancer reacts late to health checks and target changes.
 pub(super) static LOAD_BALANCER_LAG: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "load-balancer-lag",
@@ -166,7 +166,7 @@ fn load_balancer_lag(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// The path to the API is cut for everybody.
+/// The fault in which a network partition makes the Kubernetes API unavailable to all clients.
 pub(super) static API_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "api-cut",

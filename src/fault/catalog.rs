@@ -1,11 +1,12 @@
-//! All kinds of faults, one line each.
+//! The catalog of built-in fault kinds.
 
 pub use super::entry::{FaultEntry, FaultSet, Lasting};
 use super::{api, cloud, elected, etcd, kubelet, machine, pods, services, tool};
 use crate::config::nearest;
 
-/// The kinds that refute most. Counted with the default kinds over 17 plans that hold without a fault, most of them from
-/// `scenarios/strategies`: these did in 5 to 20 % of their runs, the next one in 2 %, all others in under 1 %.
+/// The fault kinds most likely to refute a plan. Measured with the default kinds on 17 plans that hold without faults,
+/// mostly from `scenarios/strategies`: these kinds refuted 5 to 20% of their runs, the next 2%, and all others under
+/// 1%.
 pub(crate) static WORST: [&FaultEntry; 7] = [
     &pods::POD_DELETE,
     &machine::NODE_POWER_OFF,
@@ -16,7 +17,7 @@ pub(crate) static WORST: [&FaultEntry; 7] = [
     &pods::MEMORY_KILL,
 ];
 
-/// All kinds, in the order of the manual.
+/// All built-in fault kinds, in the order of the manual.
 pub static CATALOG: &[&FaultEntry] = &[
     &machine::NODE_POWER_OFF,
     &machine::NODE_LINK_CUT,
@@ -62,20 +63,20 @@ pub static CATALOG: &[&FaultEntry] = &[
     &cloud::ZONE_CUT,
 ];
 
-/// No kind of fault has this name.
+/// The error for an unknown fault kind name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown fault kind `{name}`")]
 pub struct UnknownFault {
-    /// The name that was asked for.
+    /// The name that was not found.
     pub name: String,
-    /// The name that was probably meant.
+    /// The most similar known name, as a suggestion.
     pub nearest: Option<&'static str>,
 }
 
-/// The kind of this name.
+/// Looks up a built-in fault kind by name.
 ///
 /// # Errors
-/// With a suggestion, when there is none.
+/// Returns an error with a suggestion if no kind has this name.
 pub fn find(name: &str) -> Result<&'static FaultEntry, UnknownFault> {
     let known = CATALOG.iter().find(|kind| kind.entry.name == name);
     known.copied().ok_or_else(|| UnknownFault {

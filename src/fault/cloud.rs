@@ -1,4 +1,4 @@
-//! What befalls the cloud: its zones, and what its groups launch.
+//! Cloud provider faults: zone failures and failed instance launches.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
 use super::target::{Aim, Victim};
@@ -7,7 +7,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::world::components::cloud::CloudDisturbance;
 use crate::world::messages::disturbance::{Disturbance, Flaw, Trouble};
 
-/// The account may run no machine more.
+/// The fault in which the cloud account's quota is exhausted, so no instance can launch.
 pub(super) static QUOTA_REFUSED: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "quota-refused",
@@ -39,7 +39,7 @@ fn quota_refused(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// A zone has no machine left to give.
+/// The fault in which a zone has no capacity for new instances.
 pub(super) static ZONE_CAPACITY: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-capacity",
@@ -72,7 +72,7 @@ fn zone_capacity(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// What a group launches comes to nothing.
+/// The fault in which a node group's new instances terminate immediately after launch.
 pub(super) static PROVISIONING_FAILURE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "provisioning-failure",
@@ -102,7 +102,7 @@ fn provisioning_failure(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// What a group launches never becomes a node.
+/// The fault in which a node group's new instances never become Ready nodes.
 pub(super) static BAD_IMAGE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "bad-image",
@@ -154,7 +154,7 @@ fn bad_image(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// A failure domain loses power.
+/// The fault in which all nodes in a zone lose power.
 pub(super) static ZONE_OUTAGE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-outage",
@@ -184,7 +184,7 @@ fn zone_outage(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::ZoneOff(zone), repair: Some(Disturbance::ZoneOn(zone)) })
 }
 
-/// A failure domain is cut off.
+/// The fault in which a network partition isolates all nodes in a zone.
 pub(super) static ZONE_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "zone-cut",

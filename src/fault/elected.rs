@@ -1,4 +1,4 @@
-//! What befalls the processes that one master runs for all: controller manager and scheduler.
+//! Faults of the leader-elected components: kube-controller-manager and kube-scheduler.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
 use super::process::{SIGNAL, stopped};
@@ -7,7 +7,7 @@ use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::world::messages::disturbance::{Disturbance, MasterProcess};
 
-/// A controller manager crashes.
+/// The fault in which a kube-controller-manager process crashes and restarts.
 pub(super) static CONTROLLER_MANAGER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "controller-manager-crash",
@@ -35,7 +35,7 @@ fn controller_manager_crash(values: &Values, victim: Victim) -> Option<Strike> {
     stopped(values, victim, MasterProcess::ControllerManager)
 }
 
-/// A scheduler crashes.
+/// The fault in which a kube-scheduler process crashes and restarts.
 pub(super) static SCHEDULER_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "scheduler-crash",
@@ -60,7 +60,7 @@ fn scheduler_crash(values: &Values, victim: Victim) -> Option<Strike> {
     stopped(values, victim, MasterProcess::Scheduler)
 }
 
-/// A machine's clock drifts.
+/// The fault in which a control-plane node's clock runs too fast or too slow.
 pub(super) static CLOCK_DRIFT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "clock-drift",

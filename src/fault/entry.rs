@@ -1,4 +1,4 @@
-//! What a kind of fault is: its record.
+//! The types that define a fault kind.
 
 use super::target::{Aim, Victim};
 use crate::base::Span;
@@ -7,7 +7,7 @@ use crate::world::messages::disturbance::Disturbance;
 
 /// A kind of fault that scenarios can name.
 ///
-/// A program can add its own to a scenario, and ask a proof about it as about those of the catalogue:
+/// A program can add a custom kind to a scenario and use it in proofs like a built-in one:
 ///
 /// ```
 /// use rollproof::api::{App, Fault, Pool};
@@ -51,35 +51,36 @@ use crate::world::messages::disturbance::Disturbance;
 /// ```
 #[derive(Debug)]
 pub struct FaultEntry {
-    /// Its name, description and settings.
+    /// The fault kind's name, description and settings.
     pub entry: &'static Entry,
-    /// To which sets of kinds it belongs.
+    /// The set of fault kinds that this kind belongs to.
     pub set: FaultSet,
-    /// What it can be aimed at.
+    /// The type of target that the fault can be injected into.
     pub aim: Aim,
-    /// How long it lasts by default; `None` for a kind that has no repair of its own.
+    /// The fault's default duration, or `None` if the kind has no recovery action.
     pub lasting: Option<Lasting>,
-    /// What it does to a victim, and what mends it. `None` when the victim is not of this kind's aim.
+    /// Returns the actions that inject the fault into a victim and recover from it, or `None` if the victim does not
+    /// match `aim`.
     pub strike: fn(&Values, Victim) -> Option<Strike>,
 }
 
-/// Sets of kinds, which `rollproof prove --kinds` takes by their names.
+/// Named sets of fault kinds, as accepted by `rollproof prove --kinds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultSet {
-    /// Hits one thing and mends: one of the few kinds of which pairs are enumerated. Belongs to `independent`, too.
+    /// The few single-target, recoverable kinds that proofs also inject in pairs. A subset of `independent`.
     Core,
-    /// Hits one node, process, link, disk or pod, for a bounded time.
+    /// Kinds that affect one node, process, link, disk or pod for a limited time.
     Independent,
-    /// Hits many at once, or lies between things (a path, a load balancer's view, everybody's load). Part of a proof only
-    /// where it is named.
+    /// Kinds that affect many objects at once or shared infrastructure, such as a network path or load balancer. Proofs
+    /// include them only on request.
     Correlated,
 }
 
 impl FaultSet {
-    /// All of them, the smallest first.
+    /// All fault sets, starting with `Core`.
     pub const ALL: [FaultSet; 3] = [FaultSet::Core, FaultSet::Independent, FaultSet::Correlated];
 
-    /// The name in arguments and reports.
+    /// Returns the set's name as used in command-line arguments and reports.
     pub const fn name(self) -> &'static str {
         match self {
             FaultSet::Core => "core",
@@ -88,26 +89,26 @@ impl FaultSet {
         }
     }
 
-    /// Whether a kind of this set belongs to `other`, too.
+    /// Whether this set is a subset of `other`.
     pub fn within(self, other: FaultSet) -> bool {
         self == other || (self, other) == (FaultSet::Core, FaultSet::Independent)
     }
 }
 
-/// How long a fault lasts unless the scenario says so.
+/// A fault kind's default duration, which a scenario can override.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lasting {
-    /// From the strike to the repair.
+    /// Time from injection to recovery.
     pub default: Span,
-    /// Where the default comes from.
+    /// The citation or reasoning behind the default duration.
     pub source: &'static str,
 }
 
-/// What a fault does, and what mends it.
+/// The actions that inject a fault and recover from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Strike {
-    /// What happens to the cluster.
+    /// The change to the cluster that injects the fault.
     pub disturbance: Disturbance,
-    /// What mends it; `None` where the cluster mends itself.
+    /// The change that ends the fault, or `None` if the cluster recovers on its own.
     pub repair: Option<Disturbance>,
 }

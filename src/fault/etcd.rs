@@ -1,4 +1,4 @@
-//! What befalls etcd: its members, their data and the paths between them.
+//! Faults of etcd members, their data and the network between them.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
 use super::process::{SIGNAL, stopped};
@@ -9,7 +9,7 @@ use crate::world::components::api::ApiDisturbance;
 use crate::world::components::etcd::EtcdDisturbance;
 use crate::world::messages::disturbance::{Disturbance, MasterProcess};
 
-/// An etcd member stops.
+/// The fault in which an etcd member stops and later restarts with its data.
 pub(super) static MEMBER_STOP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-member-stop",
@@ -34,7 +34,7 @@ fn member_stop(values: &Values, victim: Victim) -> Option<Strike> {
     stopped(values, victim, MasterProcess::Etcd)
 }
 
-/// A partition between masters.
+/// The fault in which a network partition separates one etcd member from all its peers.
 pub(super) static PEER_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-peer-cut",
@@ -64,7 +64,7 @@ fn peer_cut(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// A partition between two masters only.
+/// The fault in which a partial partition separates one etcd member from the leader only.
 pub(super) static LEADER_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-leader-cut",
@@ -98,7 +98,7 @@ fn leader_cut(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// The disk of an etcd member is slow.
+/// The fault in which an etcd member's disk is slow.
 pub(super) static SLOW_DISK: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-slow-disk",
@@ -142,7 +142,7 @@ fn slow_disk(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// An etcd member's data are corrupt.
+/// The fault in which an etcd member's data is corrupt, so it cannot restart.
 pub(super) static CORRUPT_DATA: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-corrupt-data",
@@ -172,7 +172,7 @@ fn corrupt_data(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// etcd has no space.
+/// The fault in which etcd exceeds its storage quota and rejects writes.
 pub(super) static NO_SPACE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-no-space",
@@ -207,7 +207,7 @@ fn no_space(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// The data of all etcd members is lost.
+/// The fault in which all etcd members lose their data.
 pub(super) static DATA_LOSS: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "etcd-data-loss",

@@ -1,4 +1,4 @@
-//! What befalls the processes of a node.
+//! Faults of the kubelet and kube-proxy.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
 use super::target::{Aim, Victim};
@@ -7,7 +7,7 @@ use crate::config::{Entry, Values};
 use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::messages::disturbance::Disturbance;
 
-/// A kubelet's process restarts.
+/// The fault in which a kubelet restarts while its containers keep running.
 pub(super) static KUBELET_RESTART: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "kubelet-restart",
@@ -28,7 +28,7 @@ fn kubelet_restart(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::Kubelet(KubeletDisturbance::Restart(node)), repair: None })
 }
 
-/// A kubelet does not start.
+/// The fault in which a kubelet exits and fails on every restart.
 pub(super) static KUBELET_START_FAILURE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "kubelet-start-failure",
@@ -59,7 +59,7 @@ fn kubelet_start_failure(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::FailKubelet(node), repair: Some(Disturbance::MendKubelet(node)) })
 }
 
-/// A kube-proxy's process restarts.
+/// The fault in which kube-proxy restarts while its rules stay in the kernel.
 pub(super) static KUBE_PROXY_RESTART: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "kube-proxy-restart",

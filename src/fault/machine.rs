@@ -1,4 +1,4 @@
-//! What befalls one machine.
+//! Faults that affect a single node.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
 use super::target::{Aim, Victim};
@@ -7,7 +7,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::world::components::cloud::CloudDisturbance;
 use crate::world::messages::disturbance::Disturbance;
 
-/// A machine loses power.
+/// The fault in which a node loses power.
 pub(super) static NODE_POWER_OFF: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-power-off",
@@ -36,7 +36,7 @@ fn node_power_off(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::PowerOff(node), repair: Some(Disturbance::PowerOn(node)) })
 }
 
-/// A machine's network link goes down.
+/// The fault in which a node's network link goes down.
 pub(super) static NODE_LINK_CUT: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-link-cut",
@@ -61,7 +61,7 @@ fn node_link_cut(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::CutLink(node), repair: Some(Disturbance::MendLink(node)) })
 }
 
-/// A machine's link goes down and up.
+/// The fault in which a node's network link goes down and up repeatedly.
 pub(super) static NODE_FLAPPING: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "node-flapping",
@@ -117,7 +117,7 @@ fn node_flapping(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// A machine is slow.
+/// The fault in which a node is starved of CPU and disk I/O.
 pub(super) static SLOW_NODE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "slow-node",
@@ -160,7 +160,7 @@ fn slow_node(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// A machine does not come back from its boot.
+/// The fault in which a node hangs while booting.
 pub(super) static REBOOT_NEVER_RETURNS: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "reboot-never-returns",
@@ -192,7 +192,7 @@ fn reboot_never_returns(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// A machine's volumes do not detach.
+/// The fault in which volumes cannot detach from a node.
 pub(super) static VOLUME_STUCK: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "volume-stuck",

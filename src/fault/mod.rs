@@ -1,8 +1,8 @@
-//! Floor 4, second wall: what nature does. Each kind of fault is one record, in the file of what it befalls;
-//! [`CATALOG`] lists them.
+//! Fault injection. Each fault kind is one static entry, in the file for the component that it affects. [`CATALOG`]
+//! lists them all.
 //!
-//! A [`FaultSpec`] says what, when and whom. Roles such as `etcd-leader` are kept open until the fault strikes: the
-//! run then says who that is, and [`FaultSpec::strike`] answers with the disturbance and its repair.
+//! A [`FaultSpec`] gives a fault's kind, trigger and target. Roles such as `etcd-leader` are resolved at injection
+//! time, and [`FaultSpec::strike`] then returns the actions that inject the fault and recover from it.
 
 mod api;
 pub mod catalog;

@@ -1,4 +1,4 @@
-//! What befalls pods: their containers, sandboxes and objects.
+//! Faults of pods, their containers and their sandboxes.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
 use super::target::{Aim, Victim};
@@ -8,7 +8,7 @@ use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::messages::disturbance::{Disturbance, Doomed};
 use crate::world::traffic::TrafficDisturbance;
 
-/// Somebody deletes a pod.
+/// The fault in which a pod is deleted directly, bypassing PodDisruptionBudgets.
 pub(super) static POD_DELETE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "pod-delete",
@@ -29,7 +29,7 @@ fn pod_delete(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::DeletePod(pod), repair: None })
 }
 
-/// A pod's container dies.
+/// The fault in which a pod's container crashes once.
 pub(super) static POD_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "pod-crash",
@@ -51,7 +51,7 @@ fn pod_crash(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::CrashPod(pod), repair: None })
 }
 
-/// A container outgrows its memory.
+/// The fault in which a container is OOMKilled after every start.
 pub(super) static MEMORY_KILL: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "memory-kill",
@@ -100,7 +100,7 @@ fn memory_kill(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// A pod's sandbox dies.
+/// The fault in which a pod's sandbox (pause container) dies.
 pub(super) static SANDBOX_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "sandbox-crash",
@@ -125,7 +125,7 @@ fn sandbox_crash(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::Kubelet(KubeletDisturbance::CrashSandbox(pod)), repair: None })
 }
 
-/// The image of an app crashes.
+/// The fault in which a workload's newly started containers crash repeatedly.
 pub(super) static IMAGE_CRASH_LOOP: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "image-crash-loop",
@@ -174,7 +174,7 @@ fn image_crash_loop(values: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// An app's image never gets ready.
+/// The fault in which a workload's newly started containers never listen.
 pub(super) static IMAGE_NEVER_READY: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "image-never-ready",

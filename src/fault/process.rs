@@ -1,11 +1,11 @@
-//! What the faults of a master's processes share: the signal, and the start that mends it.
+//! Code shared by the faults that stop and restart a control-plane process.
 
 use super::entry::Strike;
 use super::target::Victim;
 use crate::config::{Kind, Setting, Values};
 use crate::world::messages::disturbance::{Disturbance, MasterProcess, Signal};
 
-/// How the process ends.
+/// The `signal` setting, which selects SIGKILL or SIGTERM.
 pub(super) static SIGNAL: [Setting; 1] = [Setting {
     key: "signal",
     about: "Signal that stops the process: `term` (SIGTERM, graceful) or `kill` (SIGKILL, immediate).",
@@ -15,7 +15,7 @@ pub(super) static SIGNAL: [Setting; 1] = [Setting {
     source: "rollproof's choice: the default signal is SIGKILL, because a crash allows no graceful shutdown",
 }];
 
-/// The process of the victim stops by the signal that was chosen, and is started as repair.
+/// Builds a fault that stops `process` on the victim node with the configured signal, and restarts it on recovery.
 pub(super) fn stopped(values: &Values, victim: Victim, process: MasterProcess) -> Option<Strike> {
     let Victim::Master(master) = victim else { return None };
     let signal = if values.choice("signal") == "term" { Signal::Term } else { Signal::Kill };

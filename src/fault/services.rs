@@ -1,4 +1,4 @@
-//! What befalls services that all pods or all writes lean on.
+//! Faults of shared services: admission webhooks, cluster DNS and the image registry.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
 use super::target::{Aim, Victim};
@@ -8,7 +8,7 @@ use crate::world::components::kubelet::KubeletDisturbance;
 use crate::world::messages::disturbance::{Disturbance, Doomed, Registry};
 use crate::world::traffic::TrafficDisturbance;
 
-/// Nobody answers for a webhook.
+/// The fault in which all pods behind an admission webhook keep crashing.
 pub(super) static WEBHOOK_BACKEND_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "webhook-backend-down",
@@ -46,7 +46,7 @@ fn webhook_backend_down(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// Cluster DNS is down.
+/// The fault in which cluster DNS is down.
 pub(super) static DNS_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "dns-down",
@@ -75,7 +75,7 @@ fn dns_down(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: answers(false), repair: Some(answers(true)) })
 }
 
-/// The registry of images is down.
+/// The fault in which the image registry is down.
 pub(super) static REGISTRY_DOWN: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "registry-down",
@@ -108,7 +108,7 @@ fn registry_down(_: &Values, victim: Victim) -> Option<Strike> {
     })
 }
 
-/// The registry of images is slow.
+/// The fault in which image pulls are slow.
 pub(super) static REGISTRY_THROTTLED: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "registry-throttled",

@@ -1,4 +1,4 @@
-//! One fault of a scenario, ready to strike.
+//! A scenario's fault, validated and ready to inject.
 
 use super::entry::FaultEntry;
 pub use super::entry::Strike;
@@ -9,24 +9,24 @@ use crate::config::Values;
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::spec::Spec;
 
-/// One fault of a scenario.
+/// One fault in a scenario: its kind, settings, target, trigger and duration.
 #[derive(Clone, Debug)]
 pub struct FaultSpec {
-    /// What kind it is.
+    /// The fault's kind.
     pub kind: &'static FaultEntry,
-    /// Settings of the kind.
+    /// The values of the fault kind's settings.
     pub values: Values,
-    /// Whom it hits; a role is resolved when it strikes.
+    /// The fault's target. A role such as `etcd-leader` is resolved at injection time.
     pub target: Target,
-    /// When it strikes.
+    /// When the fault is injected.
     pub trigger: Trigger,
-    /// From the strike to the repair; `None`: it is never repaired, or needs no repair.
+    /// Time from injection to recovery, or `None` if the fault is permanent or needs no recovery.
     pub lasting: Option<Span>,
 }
 
 impl FaultSpec {
-    /// The keys of `[[fault]]` that say this, each with its value as TOML; settings of the kind, and how long it lasts,
-    /// where they are not the defaults.
+    /// Returns the `[[fault]]` keys and TOML values that describe this fault. Default settings and durations are
+    /// omitted.
     pub fn keys(&self, spec: &Spec) -> Vec<(String, String)> {
         let quoted = |text: &str| format!("\"{text}\"");
         let mut keys = vec![("kind".to_owned(), quoted(self.kind.entry.name))];
@@ -44,8 +44,8 @@ impl FaultSpec {
         keys
     }
 
-    /// What happens to this victim, and what mends it after how long. `None` when a fault of this kind cannot hit
-    /// such a victim, which [`Aim`](super::Aim) excludes for targets that were resolved.
+    /// Returns the action that injects the fault into `victim`, and any recovery action with its delay. Returns `None`
+    /// if this kind cannot affect such a victim, which [`Aim`](super::Aim) rules out for resolved targets.
     pub fn strike(&self, victim: Victim) -> Option<(Disturbance, Option<(Span, Disturbance)>)> {
         let strike = (self.kind.strike)(&self.values, victim)?;
         Some((strike.disturbance, self.lasting.zip(strike.repair)))

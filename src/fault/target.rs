@@ -1,4 +1,4 @@
-//! Whom a fault hits: labels, roles, and who bears them.
+//! Fault targets: parsing labels and roles, and the objects that they resolve to.
 
 use std::fmt;
 
@@ -7,146 +7,146 @@ use crate::config::nearest;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, WebhookId, ZoneId};
 use crate::world::spec::Spec;
 
-/// What a kind of fault can be aimed at.
+/// The type of target that a fault kind accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Aim {
-    /// A machine: `master-2`, `workers-1`, the machine of a role, or `host-of:web-0`.
+    /// A node: `master-2`, `workers-1`, a role such as `etcd-leader`, or `host-of:web-0`.
     Node,
-    /// A machine whose pods may have volumes: none, where no app has any.
+    /// A node, for volume faults. Proofs skip it if no workload has an attachable volume.
     VolumeHost,
-    /// A master's processes: `master-2` or a role.
+    /// The processes on a control-plane node: `master-2` or a role such as `etcd-leader`.
     Master,
-    /// A pod: `web-0`.
+    /// A pod, such as `web-0`.
     Pod,
-    /// Everybody's path to the API; no target.
+    /// The Kubernetes API as a whole. The fault takes no target.
     Api,
-    /// The tool that runs the plan; no target.
+    /// The upgrade tool. The fault takes no target.
     Plan,
-    /// A failure domain: `zone-1`.
+    /// A zone, such as `zone-1`.
     Zone,
-    /// A group of machines: `workers`, or `masters`.
+    /// A node group: a node pool such as `workers`, or `masters` for the control plane.
     Group,
-    /// The cloud's account; no target.
+    /// The cloud account. The fault takes no target.
     Account,
-    /// An app: `web`.
+    /// A workload, such as `web`.
     App,
-    /// A webhook, by its name.
+    /// An admission webhook, given by name.
     Webhook,
-    /// Something that the whole cluster shares; no target.
+    /// A cluster-wide service, such as DNS. The fault takes no target.
     Cluster,
 }
 
-/// Whom a fault hits.
+/// A fault's target as given in the scenario. It is resolved to a `Victim` at injection time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Target {
-    /// The master in this place, or the machine it runs on then.
+    /// The control-plane node in this position at injection time, or its processes.
     Master(MasterId),
-    /// The machine that has this place in a pool when the fault strikes; places count from 0.
+    /// The node that occupies a slot of a node pool at injection time.
     Machine {
-        /// The pool.
+        /// The node pool.
         pool: PoolId,
-        /// The place.
+        /// The zero-based position in the node pool.
         slot: u32,
     },
-    /// The pod that is this one among those of its app when the fault strikes, by age, from 0.
+    /// One of a workload's pods, selected by age at injection time.
     Pod {
-        /// The app.
+        /// The pod's workload.
         app: AppId,
-        /// Which of its pods.
+        /// The pod's zero-based position among the workload's pods, ordered by age.
         ordinal: u32,
     },
-    /// The master whose etcd member leads when the fault strikes.
+    /// The control-plane node whose etcd member is the leader at injection time.
     EtcdLeader,
-    /// The master whose controller manager holds the lease then.
+    /// The control-plane node whose kube-controller-manager is the leader at injection time.
     ControllerManagerLeader,
-    /// The master whose scheduler holds the lease then.
+    /// The control-plane node whose kube-scheduler is the leader at injection time.
     SchedulerLeader,
-    /// The API path.
+    /// The Kubernetes API as a whole.
     Api,
-    /// The plan's tool.
+    /// The upgrade tool.
     Plan,
-    /// The machine that such a pod stands on when the fault strikes.
+    /// The node that runs the given pod at injection time.
     HostOf {
-        /// The app.
+        /// The pod's workload.
         app: AppId,
-        /// Which of its pods.
+        /// The pod's zero-based position among the workload's pods, ordered by age.
         ordinal: u32,
     },
-    /// A failure domain.
+    /// An availability zone.
     Zone(ZoneId),
-    /// A pool's group of machines, or the masters'.
+    /// A node pool's node group, or the control plane's if `None`.
     Group(Option<PoolId>),
-    /// The cloud's account.
+    /// The cloud account.
     Account,
-    /// An app.
+    /// A workload.
     App(AppId),
-    /// A webhook.
+    /// An admission webhook.
     Webhook(WebhookId),
-    /// What the cluster shares.
+    /// A cluster-wide service, such as DNS or the image registry.
     Cluster,
 }
 
-/// Whom a fault turned out to hit.
+/// The concrete object that a fault's target resolved to at injection time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Victim {
-    /// A master's processes.
+    /// The processes on a control-plane node.
     Master(MasterId),
-    /// A machine.
+    /// A node.
     Node(NodeId),
     /// A pod.
     Pod(PodId),
-    /// The API path.
+    /// The Kubernetes API as a whole.
     Api,
-    /// The plan's tool.
+    /// The upgrade tool.
     Plan,
-    /// A failure domain.
+    /// An availability zone.
     Zone(ZoneId),
-    /// A pool's group of machines, or the masters'.
+    /// A node pool's node group, or the control plane's if `None`.
     Group(Option<PoolId>),
-    /// The cloud's account.
+    /// The cloud account.
     Account,
-    /// An app.
+    /// A workload.
     App(AppId),
-    /// A webhook's backend, which is this app.
+    /// The workload that serves an admission webhook.
     Backend(AppId),
-    /// What the cluster shares.
+    /// A cluster-wide service, such as DNS or the image registry.
     Cluster,
 }
 
-/// Roles that masters bear.
+/// Target labels that select a control-plane node by its leader role.
 const ROLES: [(&str, Target); 3] = [
     ("etcd-leader", Target::EtcdLeader),
     ("kcm-leader", Target::ControllerManagerLeader),
     ("scheduler-leader", Target::SchedulerLeader),
 ];
 
-/// Before a pod's label it means the machine that the pod stands on.
+/// Label prefix that selects the node running a pod, as in `host-of:web-0`.
 const HOST_OF: &str = "host-of:";
 
-/// The group of the masters.
+/// The target label of the control plane's node group.
 const MASTERS: &str = "masters";
 
-/// Labels that are listed when a target is not known; further ones only count for suggestions.
+/// Maximum number of valid labels listed in an unknown-target error. All labels are considered for suggestions.
 const LISTED: usize = 6;
 
-/// The label names nothing that this kind of fault can hit.
+/// The error for a label that names no valid target for the fault kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
 pub struct UnknownTarget {
-    /// What is wrong with it.
+    /// A description of the error.
     pub what: String,
-    /// What to write instead.
+    /// A suggested fix.
     pub help: String,
 }
 
 impl Target {
-    /// The target with this label, for a fault that is aimed so.
+    /// Parses a target label for a fault kind that accepts targets of type `aim`.
     ///
     /// # Errors
-    /// With a suggestion, when nothing of that kind has this label.
+    /// Returns an error with a suggestion if no such target has this label.
     pub fn resolve(label: &str, aim: Aim, spec: &Spec) -> Result<Target, UnknownTarget> {
         let found = match aim {
             Aim::Node | Aim::VolumeHost => master(label, spec)
@@ -164,7 +164,7 @@ impl Target {
         found.ok_or_else(|| unknown(label, aim, spec))
     }
 
-    /// Everything in a cluster at its start that a fault with this aim can hit, by place; roles are not among them.
+    /// Returns every target of type `aim` in the initial cluster. Roles such as `etcd-leader` are not included.
     pub fn all(aim: Aim, spec: &Spec) -> Vec<Target> {
         let masters = (0..spec.control_plane.replicas).map(|slot| Target::Master(MasterId(slot)));
         match aim {
@@ -198,7 +198,7 @@ impl Target {
         }
     }
 
-    /// The label as scenarios write it; empty where a fault takes no target.
+    /// Returns the target's label as written in scenarios, or an empty string if the fault takes no target.
     pub fn label(&self, spec: &Spec) -> String {
         match self {
             Target::Master(master) => format!("master-{}", master.0 + 1),
@@ -232,14 +232,14 @@ impl fmt::Display for Aim {
     }
 }
 
-/// A label's stem and its number, `workers` and 2 for `workers-2`; none where the number is not written plainly.
+/// Splits a label such as `workers-2` into `("workers", 2)`. Returns `None` for a non-canonical number such as `02`.
 pub(super) fn numbered(label: &str) -> Option<(&str, u32)> {
     let (stem, digits) = label.rsplit_once('-')?;
     let number: u32 = digits.parse().ok()?;
     (number.to_string() == digits).then_some((stem, number))
 }
 
-/// The place that a number from 1 stands for, among `count`.
+/// Converts a one-based number to a zero-based index, or returns `None` if it is not in `1..=count`.
 pub(super) fn place_of(number: u32, count: u32) -> Option<u32> {
     number.checked_sub(1).filter(|&slot| slot < count)
 }
@@ -267,7 +267,7 @@ fn pod(label: &str, spec: &Spec) -> Option<Target> {
     (ordinal < spec.apps[app].replicas).then_some(Target::Pod { app, ordinal })
 }
 
-/// Failure domains of a cluster: as many as the masters or any pool are spread over.
+/// Returns the number of zones: the most that the control plane or any node pool is spread over.
 fn zones(spec: &Spec) -> u32 {
     spec.pools.iter().map(|pool| pool.zones.min(pool.count)).fold(spec.control_plane.zones, u32::max)
 }
@@ -313,7 +313,7 @@ fn host_of(pod: Target) -> Option<Target> {
     }
 }
 
-/// Names that are targets as they stand, without a number.
+/// Returns the valid target labels that have no numeric suffix, such as node pool and workload names.
 fn whole_names(aim: Aim, spec: &Spec) -> Vec<String> {
     match aim {
         Aim::Group => spec.pools.iter().map(|pool| pool.name.clone()).chain([MASTERS.to_owned()]).collect(),

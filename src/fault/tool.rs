@@ -1,4 +1,4 @@
-//! What befalls the tool that runs the plan, and what it is told.
+//! Faults of the upgrade tool and its cluster validation.
 
 use super::entry::{FaultEntry, FaultSet, Lasting, Strike};
 use super::target::{Aim, Victim};
@@ -6,7 +6,7 @@ use crate::base::Span;
 use crate::config::{Entry, Values};
 use crate::world::messages::disturbance::Disturbance;
 
-/// The tool that runs the upgrade dies in mid-plan, and is started again.
+/// The fault in which the upgrade tool crashes mid-upgrade and is restarted.
 pub(super) static ORCHESTRATOR_CRASH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "orchestrator-crash",
@@ -38,7 +38,7 @@ fn orchestrator_crash(_: &Values, victim: Victim) -> Option<Strike> {
     Some(Strike { disturbance: Disturbance::StopPlan, repair: Some(Disturbance::StartPlan) })
 }
 
-/// Checks of the cluster find it healthy when it is not.
+/// The fault in which cluster validation passes although the cluster is unhealthy.
 pub(super) static FALSE_HEALTH: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "false-health",

@@ -1,4 +1,4 @@
-//! When a fault strikes: at a moment of the run, when a step of the plan enters a phase, or again and again by a rate.
+//! Fault triggers: a fixed time, the start of an upgrade phase, or random recurrence.
 
 use super::target::{numbered, place_of};
 use crate::base::{Id, Span, Time};
@@ -7,52 +7,52 @@ use crate::world::ids::{MasterId, PoolId};
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
 
-/// When a fault strikes.
+/// When a fault is injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trigger {
-    /// At this moment of the run.
+    /// At this simulated time.
     At(Time),
-    /// When a unit of the plan enters a phase for the first time, and `offset` later.
+    /// At `offset` after `unit` first enters the upgrade phase `phase`.
     Phase {
-        /// Whose phase.
+        /// The node, node pool, control plane or cluster to watch.
         unit: PlanUnit,
-        /// Which phase.
+        /// The upgrade phase that triggers the fault.
         phase: StepPhase,
-        /// How long after.
+        /// Delay from the start of the phase to the injection.
         offset: Span,
     },
-    /// Again and again: from the start of the run or the end of the fault before, an exponential time of this mean. What
-    /// it hits fails independently of everything else.
+    /// Repeatedly, after an exponentially distributed delay with this mean, measured from the start of the run or the
+    /// end of the previous occurrence. Each target fails independently.
     Every(Span),
 }
 
-/// A unit of a plan, by its place; the machine that has the place may change.
+/// The subject of an upgrade step. Nodes are identified by position, so a replacement node is the same unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlanUnit {
-    /// One master's machine.
+    /// One control-plane node.
     Master(MasterId),
-    /// The machine in a place of a pool; places count from 0.
+    /// The node that occupies a slot of a node pool.
     Machine {
-        /// The pool.
+        /// The node pool.
         pool: PoolId,
-        /// The place.
+        /// The zero-based position in the node pool.
         slot: u32,
     },
-    /// A whole pool.
+    /// A whole node pool.
     Pool(PoolId),
-    /// All masters.
+    /// All control-plane nodes.
     Masters,
     /// The whole cluster.
     Cluster,
 }
 
-/// The text names no phase of a unit.
+/// The error for a trigger that is not a valid `unit:phase` pair.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
 pub struct UnknownMoment {
-    /// What is wrong with it.
+    /// A description of the error.
     pub what: String,
-    /// What to write instead.
+    /// A suggested fix.
     pub help: String,
 }
 
@@ -70,10 +70,10 @@ const PHASES: [StepPhase; 10] = [
 ];
 
 impl Trigger {
-    /// The trigger that `unit:phase` means, such as `master-2:transition`.
+    /// Parses a `unit:phase` trigger, such as `master-2:transition`.
     ///
     /// # Errors
-    /// With a suggestion, when there is no such unit or phase.
+    /// Returns an error with a suggestion if the unit or the phase does not exist.
     pub fn phase(text: &str, offset: Span, spec: &Spec) -> Result<Trigger, UnknownMoment> {
         let Some((unit, phase)) = text.split_once(':') else {
             return Err(UnknownMoment {
@@ -88,7 +88,7 @@ impl Trigger {
 }
 
 impl Trigger {
-    /// As scenarios write it: keys and their values.
+    /// Returns the `[[fault]]` keys and values that describe this trigger.
     pub fn keys(&self, spec: &Spec) -> Vec<(&'static str, String)> {
         match self {
             Trigger::At(at) => vec![("at", at.since(Time::ZERO).to_string())],
@@ -103,7 +103,7 @@ impl Trigger {
 }
 
 impl PlanUnit {
-    /// As scenarios write it.
+    /// Returns the unit's label as written in scenarios, such as `master-2`.
     pub fn label(&self, spec: &Spec) -> String {
         match self {
             PlanUnit::Master(master) => format!("master-{}", master.0 + 1),
