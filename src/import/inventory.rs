@@ -25,9 +25,15 @@ pub(super) struct Inventory {
     pub(super) taints: BTreeSet<Taint>,
     /// The label keys that some workload's constraints refer to. Only these are written to the scenario.
     used_keys: BTreeSet<String>,
-    pools: Vec<(Vec<(String, String)>, Vec<Taint>)>,
+    pools: Vec<PoolTraits>,
     /// The control plane's version before the upgrade.
     version: Version,
+}
+
+/// The labels and taints that all nodes of a pool have.
+struct PoolTraits {
+    labels: Vec<(String, String)>,
+    taints: Vec<Taint>,
 }
 
 impl Inventory {
@@ -53,19 +59,23 @@ impl Inventory {
             names: nodes().map(|node| node.name.clone()).collect(),
             taints,
             used_keys,
-            pools: cluster.pools.iter().map(|it| (it.labels.clone().unwrap_or_default(), it.taints.clone())).collect(),
+            pools: cluster
+                .pools
+                .iter()
+                .map(|it| PoolTraits { labels: it.labels.clone().unwrap_or_default(), taints: it.taints.clone() })
+                .collect(),
             version,
         }
     }
 
     /// Whether the input says which nodes have this label.
     pub(super) fn knows(&self, key: &str) -> bool {
-        self.has_real_labels || self.pools.iter().any(|(labels, _)| labels.iter().any(|(name, _)| name == key))
+        self.has_real_labels || self.pools.iter().any(|pool| pool.labels.iter().any(|(name, _)| name == key))
     }
 
     /// Whether some node pool, going by its own labels and taints, accepts a pod. Without pools, the control plane does.
     pub(super) fn admits(&self, terms: &[Selector], tolerations: &[Toleration]) -> bool {
-        let admits = |(labels, taints): &(Vec<(String, String)>, Vec<Taint>)| {
+        let admits = |PoolTraits { labels, taints }: &PoolTraits| {
             let labels: Vec<(&str, &str)> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
             (terms.is_empty() || terms.iter().any(|term| term.fits(&labels)))
                 && taints.iter().all(|taint| taint.admits(tolerations))

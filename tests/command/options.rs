@@ -1,5 +1,7 @@
 //! Help text, aliases and environment variables.
 
+#![expect(clippy::unwrap_used, reason = "a panic in a helper fails the test that called it")]
+
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;

@@ -95,7 +95,7 @@ fn shards_of_the_last_release_merge() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let (code, output) = ran(home.path(), &["merge", &released("shards").to_string_lossy()]);
     assert!(code == Some(1) && output.contains("REFUTED"), "{output}");
-    assert!(output.contains("PodDisruptionBudget web"), "{output}");
+    assert!(output.contains("PodDisruptionBudget web") && output.contains("with model version 8"), "{output}");
 }
 
 #[test]

@@ -177,7 +177,7 @@ fn the_resolved_scenario_keeps_nodes_pods_and_constraints() {
                  topology_spread = [{ apps = ['web'], topology = 'rack' }]\n\
                  [[resource_quota]]\nname = 'pods'\nhard = 2\nper_pod.web = 1";
     let given = parse(&format!("{CLUSTER}{}", web(2, rules)));
-    assert_eq!(run(&parse(&scenario::resolved(&given)), 1).digest, run(&given, 1).digest);
+    assert_eq!(run(&parse(scenario::resolved(&given)), 1).digest, run(&given, 1).digest);
 }
 
 #[test]
