@@ -1,8 +1,9 @@
-//! Which pods of a node a drain takes, which it leaves alone, and for which it refuses the whole node.
+//! Drain filters: which pods a drain evicts, which it skips, and which make it refuse the whole node.
 //!
-//! Source: kubectl `pkg/drain/filters.go` `makeFilters`, `pkg/drain/drain.go` `GetPodsForDeletion`: DaemonSets' pods are
-//! looked at first and end there, then come local storage and pods without a controller; the first filter that holds a
-//! pod back speaks for it, and all refusals are told before anything is evicted. A finished pod may always go.
+//! Source: kubectl `pkg/drain/filters.go` `makeFilters`, `pkg/drain/drain.go` `GetPodsForDeletion`. DaemonSet pods are
+//! checked first and skip the other filters; then come local storage and pods without a controller. The first filter
+//! that rejects a pod supplies its error, and all errors are reported before anything is evicted. A finished pod passes
+//! the last two filters.
 
 use super::{DrainError, DrainSettings};
 use crate::world::ids::{NodeId, PodId};
@@ -10,10 +11,10 @@ use crate::world::messages::reported::Reported;
 use crate::world::spec::Keeper;
 use crate::world::store::Phase;
 
-/// The pods to evict.
+/// Returns the pods to evict from `node`.
 ///
 /// # Errors
-/// One for each pod that the tool was not told to touch, those of one reason side by side.
+/// One error for each pod that the drain's flags do not allow it to remove, grouped by reason.
 pub(super) fn pods(node: NodeId, settings: &DrainSettings, seen: &Reported<'_>) -> Result<Vec<PodId>, Vec<DrainError>> {
     let on_node = seen.pods_on(node);
     let mut refused: Vec<DrainError> = on_node.iter().filter_map(|pod| refusal(*pod, settings, seen)).collect();

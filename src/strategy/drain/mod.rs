@@ -1,15 +1,16 @@
-//! Draining a node from outside, as kubectl's library does it for every tool that uses it.
+//! Node drain, modeled on the kubectl library that most upgrade tools use.
 //!
-//! Source: kubernetes/kubectl `pkg/drain/drain.go` (`RunNodeDrain`, `evictPods`, `waitForDelete`). One task a pod, all
-//! at once: evict; when a budget refuses (429) sleep and try again; a pod that is not found is done; any other error
-//! ends that task while the others go on. After an accepted eviction the pod is polled until its object is gone. One
-//! deadline covers it all; a task notices it when its sleep ends. A node whose drain fails stays cordoned.
+//! Source: kubernetes/kubectl `pkg/drain/drain.go` (`RunNodeDrain`, `evictPods`, `waitForDelete`). Each pod gets a
+//! concurrent task that evicts it. If a PodDisruptionBudget (PDB) blocks the eviction (429), the task sleeps and
+//! retries. A pod that is not found counts as done; any other error ends that task while the others continue. After an
+//! accepted eviction the task polls until the Pod object is gone. One deadline covers the whole drain, and a task
+//! notices it when its sleep ends. A node whose drain fails stays cordoned.
 //!
-//! Before anything is evicted the library's filters look at all pods of the node (`filters.rs`). A person who types
-//! `kubectl drain` may leave out what they ask for. Tools set it all, `force`, `delete-emptydir-data` and
-//! `ignore-daemonsets`: kops `pkg/instancegroups`, kured `cmd/kured/main.go`, talosctl `pkg/talos/nodedrain`,
+//! Before anything is evicted, the library's filters check every pod on the node (`filters.rs`). An operator who runs
+//! `kubectl drain` may omit the flags that the filters require. These tools set all of `force`, `delete-emptydir-data`
+//! and `ignore-daemonsets`: kops `pkg/instancegroups`, kured `cmd/kured/main.go`, talosctl `pkg/talos/nodedrain`,
 //! machine-config-operator `pkg/controller/drain`, kubespray `roles/upgrade/pre-upgrade`, system-upgrade-controller
-//! `pkg/upgrade/job` with its own example of a Plan.
+//! `pkg/upgrade/job` with its own example Plan.
 
 mod filters;
 mod settings;
@@ -36,26 +37,26 @@ use task::{Task, TaskState, Ticks, ask};
 pub enum DrainError {
     /// The node could not be cordoned.
     Cordon(ApiError),
-    /// The node has a DaemonSet's pod, and the tool was not told to leave it alone.
+    /// The node has a DaemonSet pod, and `--ignore-daemonsets` is not set.
     DaemonSet(PodId),
-    /// The node has a pod that nobody would make anew, and the tool was not told to take it all the same.
+    /// The node has a pod without a controller, and `--force` is not set.
     Unmanaged(PodId),
-    /// The node has a pod with data in an emptyDir, and the tool was not told that it may go.
+    /// The node has a pod with an emptyDir volume, and `--delete-emptydir-data` is not set.
     LocalData(PodId),
     /// The node's pods could not be listed.
     List(ApiError),
-    /// The API refused a pod's eviction for good.
+    /// The pod's eviction failed with an error that is not retried.
     Evict(PodId, ApiError),
-    /// The API did not answer while a pod was going.
+    /// An API request failed while the drain was waiting for the pod to terminate.
     Poll(PodId, ApiError),
-    /// The deadline passed while a budget refused this pod.
+    /// The drain timed out while a PodDisruptionBudget was blocking this pod's eviction.
     Refused(PodId),
-    /// The deadline passed while this pod was going.
+    /// The drain timed out while this pod was terminating.
     Terminating(PodId),
 }
 
 impl DrainError {
-    /// For which kind of pods the node was refused, in the tool's words, and this one's pod.
+    /// For an error from a drain filter, returns kubectl's description of the rejected kind of pod, and the pod.
     fn refusal(&self) -> Option<(&'static str, PodId)> {
         match self {
             DrainError::DaemonSet(pod) => Some(("DaemonSet-managed Pods (use --ignore-daemonsets to ignore)", *pod)),
@@ -72,12 +73,12 @@ impl DrainError {
         }
     }
 
-    /// Whether the node was refused for a pod, which another try would do again.
+    /// Whether a drain filter rejected a pod, in which case a retry would fail the same way.
     pub(super) fn is_refusal(&self) -> bool {
         self.refusal().is_some()
     }
 
-    /// In the tool's words.
+    /// Formats the error as kubectl does.
     pub fn described(&self, seen: &Reported<'_>) -> String {
         let name = |pod: &PodId| seen.store().pod_label(*pod, seen.spec);
         match self {
@@ -98,30 +99,30 @@ impl DrainError {
     }
 }
 
-/// A drain that ended.
+/// The result of a finished drain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Drained {
-    /// How many pods the node had.
+    /// Number of pods that the drain tried to remove.
     pub pods: usize,
-    /// How many evictions the real tool would have tried again.
+    /// Number of eviction retries after HTTP 429 that the real tool would have made.
     pub retries429: u64,
-    /// What failed, by pod; empty when the node is empty.
+    /// The errors, at most one per pod. Empty if the drain succeeded.
     pub errors: Vec<DrainError>,
 }
 
 impl Drained {
-    /// How it went, for the timeline; `label` is the node's.
+    /// Summarizes the drain for the timeline. `label` is the node's name.
     pub fn told(&self, label: &str) -> String {
         let (pods, retries) = (self.pods, self.retries429);
         format!("drain of node {label} ended (pods: {pods}, retries of blocked evictions: {retries})")
     }
 
-    /// What to say of it, if it failed.
+    /// Returns the error message if the drain failed. `label` is the node's name.
     pub fn failure(&self, label: &str, seen: &Reported<'_>) -> Option<String> {
         (!self.errors.is_empty()).then(|| format!("failed to drain node {label}: {}", self.reasons(seen)))
     }
 
-    /// What failed; pods for which the node was refused stand behind one reason.
+    /// Joins the errors into one message. Pods that a filter rejected for the same reason are listed together.
     pub(super) fn reasons(&self, seen: &Reported<'_>) -> String {
         let mut text = String::new();
         let mut last = None;
@@ -138,30 +139,31 @@ impl Drained {
     }
 }
 
-/// A drain under way.
+/// The state machine of a drain in progress.
 #[derive(Clone, Debug)]
 pub struct Drain {
     node: NodeId,
     settings: Box<DrainSettings>,
     honors: Honors,
     stage: Stage,
-    /// What it waits for since it last looked at its pods.
+    /// Cached wake-up conditions, computed when the drain last checked its pods.
     rest: Option<Box<Rest>>,
 }
 
-/// What a drain waits for, and by what it knows that nothing of it has come: a tool that drains fifty nodes at once
-/// looks at the pods of those that something has happened to.
+/// A drain's cached wake-up conditions, with enough state to detect that none has fired. This lets a tool that drains
+/// many nodes at once recheck only the nodes where something changed.
 #[derive(Clone, Debug)]
 struct Rest {
     part: Part,
-    /// When it looks again in any case.
+    /// Time at which the drain rechecks its pods even if nothing changed.
     until: Time,
-    /// Orders that were not answered yet, from and up to.
+    /// Inclusive range of the IDs of commands that still await a response.
     asked: Option<(u32, u32)>,
-    /// Ticks at which refused evictions are tried again, if anything has changed since this revision.
+    /// Retry schedules of blocked evictions. A retry is only needed if the store has changed since revision `known`.
     retries: Vec<Poll>,
     known: Revision,
-    /// Pods of its node, and the last that was bound there: others come after it, so that both tell any change.
+    /// Number of pods on the node, and the most recently bound one. New pods are appended, so the pair detects any
+    /// change.
     bound: (usize, Option<PodId>),
 }
 
@@ -171,9 +173,9 @@ enum Stage {
     List,
     Pods {
         deadline: Time,
-        /// When the alert is raised; never once it was.
+        /// Time at which to raise the slow-drain alert; `Time::NEVER` once it has been raised.
         alert: Time,
-        /// It does not end before this.
+        /// Earliest time at which the drain may finish.
         least: Time,
         tasks: Vec<Task>,
     },
@@ -181,12 +183,12 @@ enum Stage {
 }
 
 impl Drain {
-    /// Cordons the node, then empties it.
+    /// Creates a drain that cordons the node before evicting its pods.
     pub fn cordon_first(node: NodeId, settings: DrainSettings) -> Drain {
         Drain { node, settings: Box::new(settings), honors: Honors::Nothing, stage: Stage::Cordon(None), rest: None }
     }
 
-    /// Empties a node that is cordoned already.
+    /// Creates a drain that skips the cordon, for a node that is already cordoned.
     pub fn of_cordoned(node: NodeId, settings: DrainSettings) -> Drain {
         Drain { node, settings: Box::new(settings), honors: Honors::Nothing, stage: Stage::List, rest: None }
     }
@@ -196,13 +198,13 @@ impl Drain {
         Drain { honors, ..self }
     }
 
-    /// Whether a budget still refuses one of its evictions.
+    /// Whether a PodDisruptionBudget is still blocking one of the drain's evictions.
     pub fn is_refused(&self) -> bool {
         let refused = |task: &Task| matches!(task.state, TaskState::Refused { .. });
         if let Stage::Pods { tasks, .. } = &self.stage { tasks.iter().any(refused) } else { false }
     }
 
-    /// Goes as far as it can now; the result once all tasks have returned.
+    /// Advances the drain as far as possible. Returns the result once every pod's task has finished.
     #[inline]
     pub fn step(&mut self, turn: &mut Turn<'_, '_>) -> Option<Drained> {
         let Some(rest) = self.rest.as_ref().filter(|rest| self.is_undisturbed(rest, turn)) else {
@@ -212,8 +214,9 @@ impl Drain {
         if !answered || self.is_refused_once_more(turn) { None } else { self.go_on(turn) }
     }
 
-    /// Takes in the answers of this call; whether they leave its wait as it is. A budget refuses all pods of a node in a row:
-    /// the first refusal says when all are tried again, and the last answer has them named.
+    /// Fast path for a blocked eviction: handles the response and returns true if the cached wake-up conditions remain
+    /// valid. A PDB rejects a node's pods one after another. The first rejection sets the retry time for all of them,
+    /// and the last response refreshes the list of blocked pods.
     fn is_refused_once_more(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         let (Stage::Pods { deadline, tasks, .. }, Some(rest)) = (&mut self.stage, &self.rest) else { return false };
         let Some(order) = turn.only_refusal().filter(|order| rest.asked.is_some_and(|(_, last)| *order < last)) else {
@@ -263,7 +266,7 @@ impl Drain {
         drained
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub fn arm(&self, turn: &mut Turn<'_, '_>) {
         if let Some(rest) = &self.rest {
             turn.part(&rest.part);
@@ -273,7 +276,8 @@ impl Drain {
         }
     }
 
-    /// Whether nothing but answers can have come of what it waits for: then its pods are as it left them.
+    /// Whether none of the wake-up conditions in `rest` can have fired, apart from command responses. If so, the pods
+    /// need no recheck.
     #[inline]
     fn is_undisturbed(&self, rest: &Rest, turn: &Turn<'_, '_>) -> bool {
         let now = turn.now();
@@ -374,7 +378,7 @@ impl Drain {
     }
 }
 
-/// Notes which pods are no longer among those of the node. Tasks mostly stand in their order.
+/// Marks the tasks whose pod is no longer in `pods`. Fast when both slices are in the same order, as they usually are.
 fn miss(tasks: &mut [Task], pods: &[PodId]) {
     let mut next = 0;
     for task in tasks.iter_mut().filter(|task| !task.gone) {
@@ -385,7 +389,7 @@ fn miss(tasks: &mut [Task], pods: &[PodId]) {
     }
 }
 
-/// Asks the pods that waited for others, once those are gone; where one of those failed, nothing more is asked.
+/// Evicts the critical pods once all other pods are gone. If any other task failed, the critical pods are left alone.
 fn release(tasks: &mut [Task], settings: &DrainSettings, turn: &mut Turn<'_, '_>) {
     let held = |task: &Task| matches!(task.state, TaskState::Held);
     let others = tasks.iter().filter(|task| !held(task));

@@ -1,92 +1,95 @@
-//! How a tool drains: sleeps, deadline, grace, attempts, and what it does with pods that will not go.
+//! Drain settings: retry intervals, timeout, grace periods, and the handling of pods that cannot be evicted.
 
 use crate::base::{Span, Time};
 use crate::engine::Dist;
 
-/// Sleep after a refused eviction. Source: kubectl `pkg/drain/drain.go`, `EvictErrorRetryDelay`' default.
+/// Delay before retrying a blocked eviction. Source: kubectl `pkg/drain/drain.go`, default of `EvictErrorRetryDelay`.
 pub const EVICT_RETRY: Span = Span::secs(5);
-/// Time between two looks at a pod that is to go. Source: kubectl `pkg/drain/drain.go`, `waitForDelete`.
+/// Polling interval while waiting for an evicted pod to disappear. Source: kubectl `pkg/drain/drain.go`,
+/// `waitForDelete`.
 pub const GONE_POLL: Span = Span::secs(1);
 
-/// How a tool drains.
+/// Settings that describe how an upgrade tool drains a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DrainSettings {
-    /// Sleep after a refused eviction; above zero.
+    /// Delay before retrying a blocked eviction. Must be positive.
     pub retry: Span,
-    /// Deadline of the whole drain, waits for termination included; `None`: without limit.
+    /// Timeout for the whole drain, including the wait for pods to terminate. `None` means no limit.
     pub timeout: Option<Span>,
-    /// Grace period instead of the pods' own.
+    /// Overrides each pod's own termination grace period.
     pub grace: Option<Span>,
-    /// Longest grace period that a pod is left; `None`: as long as its own.
+    /// Upper limit on a pod's termination grace period. `None` means no limit.
     pub grace_max: Option<Span>,
-    /// Grace period of pods that are deleted past their budgets; `None`: as for all others.
+    /// Termination grace period for pods that are deleted, bypassing their PodDisruptionBudgets. `None` means the same
+    /// as for evicted pods.
     pub forced_grace: Option<Span>,
-    /// It lasts at least so long, however soon the pods are gone.
+    /// Minimum duration of the drain, even if the pods are gone sooner.
     pub least: Span,
-    /// What each request after the cordon takes until it is sent, where each is a command of its own and one pod comes
-    /// after another; zero for the library, which asks for all at once.
+    /// Delay before each eviction request is sent, when a script runs a separate command for each pod in turn. Zero for
+    /// the drain library, which evicts all pods at once.
     pub command_time: Dist,
-    /// What a retry takes beyond that.
+    /// Extra delay before each eviction retry, on top of `command_time`.
     pub retry_time: Dist,
-    /// Leaves DaemonSets' pods alone; else a node that has any is not drained at all (`--ignore-daemonsets`).
+    /// Skips DaemonSet pods (`--ignore-daemonsets`). If false, a node that has any is not drained at all.
     pub ignore_daemonsets: bool,
-    /// Takes pods that no controller would make anew; else a node that has any is not drained at all (`--force`).
+    /// Evicts pods that have no controller (`--force`). If false, a node that has any is not drained at all.
     pub force: bool,
-    /// Takes pods that keep data in an emptyDir; else a node that has any is not drained at all
-    /// (`--delete-emptydir-data`).
+    /// Evicts pods that use emptyDir volumes (`--delete-emptydir-data`). If false, a node that has any is not drained
+    /// at all.
     pub delete_emptydir_data: bool,
-    /// Deletes instead of evicting, past all budgets (`--disable-eviction`).
+    /// Deletes pods instead of evicting them, bypassing PodDisruptionBudgets (`--disable-eviction`).
     pub past_budgets: bool,
-    /// Time between two looks at a pod that is to go; above zero.
+    /// Polling interval while waiting for an evicted pod to disappear. Must be positive.
     pub look: Span,
-    /// It drains in attempts with pauses between; `None`: without a pause.
+    /// Splits the drain into attempts separated by pauses. `None` means one continuous attempt.
     pub attempts: Option<Attempts>,
-    /// When a pod that a budget keeps is deleted past it; `None`: never.
+    /// When to delete a pod whose eviction a PodDisruptionBudget keeps blocking. `None` means never.
     pub bypass: Option<Bypass>,
-    /// Pods of a critical priority class are asked to go once all others are gone.
+    /// Evicts pods with a critical priority class only after all other pods are gone.
     pub critical_last: bool,
-    /// Pods that are no longer waited for; `None`: each is waited for until its object is gone.
+    /// When to stop waiting for a terminating pod. `None` means waiting until each Pod object is gone.
     pub skip_wait: Option<SkipWait>,
-    /// After so long the tool raises an alert, and goes on.
+    /// How long the drain may run before the tool raises an alert. The drain continues afterwards.
     pub alert: Option<Span>,
 }
 
-/// When a pod that a budget keeps is deleted past it.
+/// When a drain deletes a pod whose eviction a PodDisruptionBudget keeps blocking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bypass {
-    /// So long after its first eviction was refused.
+    /// Deletes the pod this long after the first eviction attempt.
     After(Span),
-    /// Its own grace period before the drain's deadline, so that it is gone by then.
+    /// Deletes the pod one termination grace period before the drain's deadline, so that it is gone in time.
     GraceBeforeDeadline,
 }
 
-/// Which pods on their way out a drain does not wait for.
+/// Conditions under which a drain stops waiting for a terminating pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SkipWait {
-    /// Those whose deletion was asked for so long ago.
+    /// Time since the pod's deletion was requested after which the drain stops waiting for it.
     pub after: Span,
-    /// Only on a node of whose kubelet nothing is heard.
+    /// Stops waiting only if the node is unreachable (its Ready condition is Unknown).
     pub unreachable: bool,
 }
 
-/// Attempts to drain with pauses between, for ever. While nothing changes they find what they found before.
+/// An endless schedule of drain attempts separated by pauses. An attempt has the same outcome as the previous one
+/// unless the cluster has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Attempts {
-    /// How long one lasts.
+    /// Duration of one attempt.
     pub length: Span,
-    /// Pause after one, at first.
+    /// Pause between attempts until `slow_after` has passed.
     pub pause: Span,
-    /// From the first attempt's start until pauses are longer.
+    /// Time from the start of the first attempt until `slow_pause` replaces `pause`.
     pub slow_after: Span,
-    /// Pause from then on.
+    /// Pause between attempts once `slow_after` has passed.
     pub slow_pause: Span,
 }
 
 impl Attempts {
-    /// The first moment not before `at` that falls into an attempt; the first one began at `first`.
+    /// Returns the earliest time at or after `at` that falls within an attempt. The first attempt started at `first`.
     pub fn open_from(self, first: Time, at: Time) -> Time {
         let (quick, slow) = (self.length + self.pause, self.length + self.slow_pause);
-        // The first attempt that begins at or after `slow_after` is the first of the slow ones.
+        // The slow schedule starts with the first attempt at or after `slow_after`.
         let slow_from = (first + self.slow_after).next_tick(first, quick);
         let (phase, period) = if at < slow_from { (first, quick) } else { (slow_from, slow) };
         match at.last_tick(phase, period) {
@@ -98,7 +101,8 @@ impl Attempts {
 }
 
 impl DrainSettings {
-    /// The library as tools call it: evictions, the pods' own grace, no deadline, no pod for which a node is refused.
+    /// Returns the settings that tools typically pass to the drain library: use evictions, keep the pods' own grace
+    /// periods, never time out, and never refuse a node because of its pods.
     pub const fn new() -> DrainSettings {
         DrainSettings {
             retry: EVICT_RETRY,

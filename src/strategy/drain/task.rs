@@ -1,4 +1,4 @@
-//! One pod's task in a drain: evict it, try again while a budget refuses, wait until it is gone.
+//! The per-pod task of a drain: evict the pod, retry while a PodDisruptionBudget blocks it, and wait until it is gone.
 
 use super::DrainError;
 use super::settings::DrainSettings;
@@ -15,43 +15,44 @@ use crate::world::store::{ApiError, NodeReady, Revision};
 #[derive(Clone, Debug)]
 pub(super) struct Task {
     pub(super) pod: PodId,
-    /// When its eviction was first tried; the retries' phase. A retry that is a command of its own falls that much after
-    /// its tick.
+    /// Time of the first eviction attempt, to which retries are aligned. A retry that runs as a separate command is
+    /// sent that command's duration after its tick.
     pub(super) first: Time,
-    /// Retries, the ones left out included, that were refused.
+    /// Number of rejected retries, including those that the simulator skipped because nothing had changed.
     pub(super) retries: u64,
-    /// When it is deleted past the budget that keeps it.
+    /// Time at which the pod is deleted directly if its eviction is still blocked.
     pub(super) bypass: Time,
     pub(super) state: TaskState,
-    /// Its pod is on the node no longer.
+    /// Whether the pod is no longer on the node.
     pub(super) gone: bool,
     pub(super) ticks: Ticks,
 }
 
-/// Ticks of the poll that a task waits by. A drain is woken for each of its pods, and the others have nothing to work out.
+/// Cached poll times of a task. A drain wakes up for each of its pods, and the cache saves the other tasks from
+/// recomputing theirs.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Ticks {
-    /// The first since the task last looked.
+    /// First poll time since the task last ran.
     next: Time,
-    /// The one that finds the deadline passed.
+    /// First poll time at or after the drain's deadline.
     last: Time,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum TaskState {
-    /// It waits for pods that go first.
+    /// A critical pod that waits until the other pods are gone.
     Held,
     /// An annotation protects the pod until the annotation expires or the pod is deleted at `bypass`.
     Spared(Protection),
-    /// The command that asks for the eviction sends it at this moment.
+    /// The eviction command has started and sends its request at `at`.
     Launching { at: Time },
-    /// An eviction is under way. `known`: the store's revision when it was tried.
+    /// An eviction request is in flight. `known` is the store's revision when it was sent.
     Asking { order: u32, asked: Time, known: Revision },
-    /// A budget refused it.
+    /// A PodDisruptionBudget blocked the eviction.
     Refused { asked: Time, known: Revision },
-    /// Accepted; the pod is polled from here on.
+    /// The eviction was accepted at `since`; the task polls until the pod is gone.
     Leaving { since: Time },
-    /// Returned.
+    /// The task has finished, with its error if it failed.
     Over(Option<DrainError>),
 }
 
@@ -60,17 +61,17 @@ impl Task {
         Poll { phase: self.first, period: settings.retry }
     }
 
-    /// Whether an attempt is under way.
+    /// Whether `now` falls within a drain attempt rather than a pause between attempts.
     fn is_open(&self, settings: &DrainSettings, now: Time) -> bool {
         settings.attempts.is_none_or(|attempts| attempts.open_from(self.first, now) == now)
     }
 
-    /// The first of the ticks that begin at `tick` that falls into an attempt; attempts begin on ticks.
+    /// Returns the first poll time from `tick` on that falls within a drain attempt. Attempts start at poll times.
     fn next_open(&self, settings: &DrainSettings, tick: Time) -> Time {
         settings.attempts.map_or(tick, |attempts| attempts.open_from(self.first, tick))
     }
 
-    /// Whether this call has anything for it.
+    /// Whether the task has work to do in this turn.
     #[inline]
     pub(super) fn is_due(&self, turn: &Turn<'_, '_>) -> bool {
         match self.state {
@@ -167,7 +168,7 @@ impl Task {
         }
     }
 
-    /// From when on nobody waits for it any more, though its object may be there.
+    /// Returns the time from which the drain stops waiting for the pod, even if its object still exists.
     fn skipped_from(&self, node: NodeId, settings: &DrainSettings, seen: &Reported<'_>) -> Time {
         let Some(skip) = settings.skip_wait else { return Time::NEVER };
         let silent = seen.node(node).is_some_and(|object| object.ready == NodeReady::Unknown);
@@ -178,7 +179,7 @@ impl Task {
         }
     }
 
-    /// How it ends if it looks at its leaving pod now, if it does.
+    /// Returns the task's final state if polling the terminating pod now would end the task.
     fn left(&self, seen: &Reported<'_>) -> Option<TaskState> {
         match seen.api {
             Err(error) => Some(TaskState::Over(Some(DrainError::Poll(self.pod, error)))),
@@ -186,8 +187,9 @@ impl Task {
         }
     }
 
-    /// Says what it waits for: its poll's next tick after a change. A change that this call, between two ticks, has already
-    /// seen is not told again: then the next tick itself is awaited. So is the tick that finds the deadline passed.
+    /// Registers the task's wake-up conditions: normally the first poll after a change. A change already seen between
+    /// two polls is not notified again, so the task then sets a timer for the next poll. It also sets one for the poll
+    /// that detects the deadline.
     #[inline]
     pub(super) fn arm(
         &self,
@@ -248,7 +250,7 @@ fn gone_poll(since: Time, settings: &DrainSettings) -> Poll {
     Poll { phase: since, period: settings.look }
 }
 
-/// Whether an eviction that was refused at revision `known` may be answered otherwise now.
+/// Whether an eviction that was rejected at revision `known` could get a different response now.
 fn may_differ(seen: &Reported<'_>, known: Revision) -> bool {
     seen.api.is_err() || seen.store().revision() != known
 }

@@ -1,4 +1,4 @@
-//! Drains on a stage of one node.
+//! Tests of draining a single node in the strategy test harness.
 
 use super::*;
 use crate::base::Span;
@@ -7,7 +7,7 @@ use crate::strategy::stage::{Stage, secs, spec};
 use crate::strategy::turn::OrderNumbers;
 use crate::world::messages::command::Answer;
 
-/// An operator who does nothing but drain one node.
+/// An actor that only drains one node.
 #[derive(Clone, Debug)]
 struct Drainer {
     drain: Drain,
@@ -36,7 +36,7 @@ fn stage_of(spec: crate::world::spec::Spec, timeout: Option<Span>) -> Stage {
     Stage::new(spec, Box::new(Drainer { drain, numbers: OrderNumbers::default() }))
 }
 
-/// One master, and `workers-1` with this many pods.
+/// Creates a cluster with one control-plane node and one worker, `workers-1`, that runs `pods` pods.
 fn stage(pods: usize, timeout: Option<Span>) -> Stage {
     let mut stage = stage_of(spec(1, 1), timeout);
     for _ in 0..pods {
@@ -59,7 +59,7 @@ fn attempts_are_open_for_their_length_and_pause_longer_after_a_while() {
     };
     let from = |at| attempts.open_from(secs(100), secs(at));
     assert_eq!((from(100), from(190), from(191), from(250)), (secs(100), secs(190), secs(250), secs(250)));
-    // The attempt at 700 s, ten minutes after the first, is the first with a long pause behind it.
+    // The attempt at 700 s, ten minutes after the first, is the first to be followed by a long pause.
     assert_eq!((from(641), from(700), from(791), from(1090)), (secs(700), secs(700), secs(1090), secs(1090)));
     assert_eq!((from(1181), from(1480)), (secs(1480), secs(1480)));
 }
@@ -70,7 +70,7 @@ fn pods_go_all_at_once_and_are_found_gone_on_a_whole_second() {
     stage.allow(3);
     stage.leave = Span::millis(12_300);
     stage.run_until(secs(100));
-    // Cordon and eviction take 10 ms each; the poll ticks each second from there on.
+    // The cordon and the eviction take 10 ms each; after that the drain polls once a second.
     assert_eq!(ended_at(&stage), Time::ZERO + Span::millis(13_020), "{}", stage.transcript());
     assert_eq!(stage.times("remark: 3 pods, 0 retries"), 1);
 }
@@ -101,7 +101,8 @@ fn a_blocked_drain_is_not_called_while_nothing_changes() {
 fn a_change_seen_between_two_ticks_is_not_forgotten_at_the_tick() {
     let mut stage = stage(2, None);
     stage.allow(1);
-    // web-0 goes at 12 s; its poll calls the actor, off the retry ticks of web-1, right after the budget is back.
+    // web-0 disappears at 12 s. Its poll wakes the actor between web-1's retries, just after the PDB allows another
+    // eviction.
     stage.at(Time::ZERO + Span::millis(11_900), |stage| stage.allow(1));
     stage.run_until(secs(100));
     let retried = stage.log.iter().filter(|(_, line)| line == "order evict web-1").map(|(at, _)| *at).next_back();
@@ -111,7 +112,7 @@ fn a_change_seen_between_two_ticks_is_not_forgotten_at_the_tick() {
 #[test]
 fn two_budgets_on_a_pod_fail_its_task_while_the_others_go_on() {
     let mut spec = Stage::with_two_budgets(spec(1, 1));
-    // Before 1.19 a pending pod was asked for, too.
+    // Before 1.19, evicting a Pending pod also consulted its PDBs.
     spec.control_plane.from = crate::base::Version::new(1, 27, 0);
     let mut stage = stage_of(spec, None);
     stage.pod_on("workers-1");

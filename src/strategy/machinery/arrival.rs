@@ -1,4 +1,4 @@
-//! The machine that a unit is about, through its replacement or its restart.
+//! Node groups, and tracking of an instance through its replacement or restart.
 
 use crate::base::{Id, Time};
 use crate::world::ids::{MasterId, NodeId, PoolId};
@@ -6,21 +6,21 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::{Instance, RefusedLaunch, Reported};
 use crate::world::store::NodeReady;
 
-/// A group of machines.
+/// A set of nodes that a stage upgrades together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Group {
-    /// The masters.
+    /// The control-plane nodes.
     Masters,
-    /// A group of workers.
+    /// One worker node pool.
     Workers(PoolId),
     /// All workers that the scenario upgrades.
     AllWorkers,
-    /// The masters and all workers that the scenario upgrades.
+    /// The control-plane nodes and all workers that the scenario upgrades.
     Everything,
 }
 
 impl Group {
-    /// Whether a machine belongs to it, detached or not.
+    /// Whether an instance belongs to this group, even if it is detached.
     pub fn has(self, machine: &Instance, seen: &Reported<'_>) -> bool {
         match self {
             Group::Masters => machine.master.is_some(),
@@ -29,14 +29,14 @@ impl Group {
             Group::Everything => machine.pool.is_none_or(|pool| seen.spec.pools[pool].upgrade),
         }
     }
-    /// Its running machines.
+    /// Returns the group's running instances.
     pub fn machines<'a, 's>(
         self,
         seen: &'s Reported<'a>,
     ) -> impl Iterator<Item = (NodeId, &'a Instance)> + use<'a, 's> {
         seen.instances().filter(move |(_, machine)| machine.running && self.has(machine, seen))
     }
-    /// In facts.
+    /// Returns the identifier of this group in trace events.
     pub fn unit(self) -> Unit {
         match self {
             Group::Masters => Unit::Masters,
@@ -44,7 +44,7 @@ impl Group {
             Group::AllWorkers | Group::Everything => Unit::Cluster,
         }
     }
-    /// In words.
+    /// Returns the group's name for messages.
     pub fn name(self, seen: &Reported<'_>) -> String {
         match self {
             Group::Masters => "masters".to_owned(),
@@ -53,7 +53,7 @@ impl Group {
             Group::Everything => "cluster".to_owned(),
         }
     }
-    /// Zones that its machines are spread over; at least one.
+    /// Returns the number of zones that the group spans; at least one.
     pub fn zones(self, seen: &Reported<'_>) -> u32 {
         match self {
             Group::Masters => seen.store().layout().zones(seen.spec, None).len() as u32,
@@ -61,7 +61,7 @@ impl Group {
             Group::AllWorkers | Group::Everything => 1,
         }
     }
-    /// Whose templates are its machines': worker groups, or `None` for the masters.
+    /// Returns the owners of the group's instance templates: node pools, or `None` for the control plane.
     pub fn templates(self, seen: &Reported<'_>) -> Vec<Option<PoolId>> {
         match self {
             Group::Masters | Group::Everything => vec![None],
@@ -73,7 +73,7 @@ impl Group {
     }
 }
 
-/// A place in a group, which machines take one after another.
+/// A slot in a node group. A replacement instance takes over the slot of the instance that it replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
     pool: Option<PoolId>,
@@ -82,19 +82,20 @@ pub struct Place {
 }
 
 impl Place {
-    /// Of a machine.
+    /// Returns the slot that `machine` occupies.
     pub fn of(machine: &Instance) -> Place {
         Place { pool: machine.pool, master: machine.master, slot: machine.slot }
     }
-    /// Whether it is this one of this group.
+    /// Whether this is slot `slot` of `pool` (`None` for the control plane).
     pub fn is(self, pool: Option<PoolId>, slot: u32) -> bool {
         self.pool == pool && self.slot == slot
     }
-    /// That of a master that is launched beside those that are there: whoever comes in this slot.
+    /// Returns the slot of an additional control-plane node. It matches any control-plane instance launched into
+    /// `slot`.
     pub fn of_new_master(slot: u32) -> Place {
         Place { pool: None, master: None, slot }
     }
-    /// Its number in the group.
+    /// Returns the slot's number within its node group.
     pub fn slot(self) -> u32 {
         self.slot
     }
@@ -102,38 +103,38 @@ impl Place {
         let same = machine.pool == self.pool && machine.slot == self.slot;
         same && (self.master.is_none() || machine.master == self.master)
     }
-    /// A worker's.
+    /// Returns slot `slot` of a worker node pool.
     pub fn in_pool(pool: PoolId, slot: u32) -> Place {
         Place { pool: Some(pool), master: None, slot }
     }
 }
 
-/// Which machine it is.
+/// A reference to an instance that exists, is restarting, or is yet to be launched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Machine {
-    /// This one, as it is.
+    /// An existing instance that has not been restarted.
     Here(NodeId),
-    /// This one, which was restarted, or its kubelet, at this moment.
+    /// An instance that was rebooted, or whose kubelet was restarted, at the given time.
     Restarted(NodeId, Time),
-    /// The newest of those from this index on that take the place.
+    /// A future instance: the newest one that occupies the slot and has at least the given node index.
     Coming(Place, usize),
 }
 
-/// How far it is.
+/// An instance's progress from launch to Ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Standing {
     /// Not launched yet.
     Awaited,
-    /// Launched, or restarting; its kubelet has not registered since.
+    /// Launched or restarting; its kubelet has not registered yet.
     Booting,
-    /// Registered, not Ready.
+    /// The node is registered but not Ready.
     Joining,
-    /// Ready, as the API says.
+    /// The API server reports the node as Ready.
     Ready,
 }
 
 impl Standing {
-    /// The phase that stands for it.
+    /// Returns the upgrade phase that is reported for this state.
     pub fn phase(self) -> StepPhase {
         match self {
             Standing::Awaited => StepPhase::Transition,
@@ -145,7 +146,7 @@ impl Standing {
 }
 
 impl Machine {
-    /// The machine, if there is one by now.
+    /// Returns the instance's ID, or `None` if it has not been launched yet.
     pub fn node(self, seen: &Reported<'_>) -> Option<NodeId> {
         match self {
             Machine::Here(node) | Machine::Restarted(node, _) => Some(node),
@@ -159,18 +160,18 @@ impl Machine {
         }
     }
 
-    /// Whose place it will take, while it is awaited.
+    /// Returns the slot that a future instance will occupy, or `None` for an existing instance.
     pub fn place(self) -> Option<Place> {
         if let Machine::Coming(place, _) = self { Some(place) } else { None }
     }
 
-    /// The launch of it that the cloud has refused, if it has, and has not granted since.
+    /// Returns the cloud provider's refusal to launch this instance, unless a later launch has succeeded.
     pub fn refused<'a>(self, seen: &'a Reported<'_>) -> Option<&'a RefusedLaunch> {
         let Machine::Coming(place, _) = self else { return None };
         seen.refused().iter().find(|refused| place.is(refused.pool, refused.slot))
     }
 
-    /// How far it is.
+    /// Returns the instance's progress from launch to Ready.
     pub fn standing(self, seen: &Reported<'_>) -> Standing {
         let Some(node) = self.node(seen) else { return Standing::Awaited };
         let since = match self {

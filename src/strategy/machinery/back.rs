@@ -1,4 +1,4 @@
-//! The way back of a group: to old machines that still stand, or to the old template.
+//! Rollback of a node group, either to old nodes that still exist or to the old instance template.
 
 use super::arrival::Group;
 use super::condition::Condition;
@@ -11,10 +11,11 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::StepPhase;
 
-/// Time for a load balancer to let a master go that is replaced again. Ours: above its usual deregistration.
+/// Time for the load balancer to deregister a control-plane node during a rollback. Estimate: longer than a typical
+/// deregistration.
 const DEREGISTRATION: Span = Span::secs(30);
 
-/// What follows from errors on the way back: workers go all the same, a master waits until it can.
+/// Returns the error policy during a rollback: errors are ignored for workers and retried for control-plane nodes.
 pub(super) fn on_error(group: Group) -> OnError {
     match group {
         Group::Masters => OnError::retries(WATCHES),
@@ -22,7 +23,7 @@ pub(super) fn on_error(group: Group) -> OnError {
     }
 }
 
-/// What takes the old machines back into use, and the new ones out of it, all at once.
+/// Returns the commands that put the old nodes back into service and cordon the new ones, to be sent all at once.
 pub(super) fn orders(selected: &[NodeId], new: &[NodeId], turn: &Turn<'_, '_>) -> Vec<Command> {
     let running = |node: &&NodeId| turn.seen.instance(**node).running;
     let both = |node: &NodeId| [Command::Uncordon(*node), Command::IncludeInBalancers(*node)];
@@ -30,7 +31,8 @@ pub(super) fn orders(selected: &[NodeId], new: &[NodeId], turn: &Turn<'_, '_>) -
     old.chain(new.iter().map(|node| Command::Cordon(*node))).collect()
 }
 
-/// Masters that were replaced already and are to be replaced again; their template is set back.
+/// Reverts the control-plane template to the old version and returns the already upgraded nodes, which must be replaced
+/// again.
 pub(super) fn masters(turn: &mut Turn<'_, '_>) -> Vec<NodeId> {
     let (goal, leaving) = (turn.seen.goal, sent_away(turn));
     turn.give(Command::SetTemplate { pool: None, version: goal.before });
@@ -40,7 +42,8 @@ pub(super) fn masters(turn: &mut Turn<'_, '_>) -> Vec<NodeId> {
     new.map(|(node, _)| node).collect()
 }
 
-/// A new machine's way out. A master goes as those before it went, and never while another one is missing.
+/// Returns the steps that remove a new node during a rollback. A control-plane node is replaced the same way as during
+/// the upgrade, and never while another one is missing.
 pub(super) fn steps(group: Group, stage: &Stage) -> Vec<Step> {
     let surges = stage.steps.iter().any(|step| matches!(step, Step::Surge { .. }));
     match group {

@@ -1,4 +1,4 @@
-//! What a gate looks at, and why it does not hold.
+//! The conditions that a health check (`Gate`) evaluates, and the messages for unmet ones.
 
 use super::arrival::{Group, Machine, Standing};
 use super::select::promised;
@@ -11,42 +11,42 @@ use crate::world::messages::membership::Membership;
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::NodeReady;
 
-/// A condition of a gate.
+/// One condition of a health check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Condition {
-    /// The API answers.
+    /// The API server responds.
     Api,
-    /// The unit's machine, or what took its place, has registered since its transition and is Ready.
+    /// The node being upgraded, or its replacement, has registered since its restart or launch and is Ready.
     NodeReady,
-    /// The unit's master runs its API server, controller manager and scheduler pods, all Ready.
+    /// The API server, controller manager and scheduler pods are Ready on the control-plane node being upgraded.
     StaticPods,
-    /// Every master's machine is Ready, and so are its static pods and its etcd member.
+    /// Every control-plane node is Ready, and so are its static pods and its etcd member.
     ControlPlane,
-    /// The same of all masters but the unit's.
+    /// Every control-plane node except the one being upgraded is Ready, and so are its static pods and its etcd member.
     OtherMasters,
-    /// Every etcd member serves; there is no learner.
+    /// Every etcd member is serving, and none is a learner.
     Etcd,
-    /// Every etcd member serves, and there are not two of them, of which none can be spared.
+    /// Every etcd member is serving, and the cluster does not have exactly two members, which tolerates no failure.
     EtcdSpare,
-    /// The unit's member could go: the others have a majority of healthy voters among them and no learner, and another
-    /// master runs all its pods.
+    /// The node's etcd member can be removed safely: a majority of the remaining members are healthy, there is no
+    /// learner, and another control-plane node has all its static pods Ready.
     MemberRemovable,
-    /// Every machine that was launched ahead is Ready.
+    /// Every surge node is Ready.
     ExtrasReady,
-    /// In each zone where the group has machines at least one at the new version is Ready, and all launched ahead are.
+    /// Every surge node is Ready, and each of the group's zones has at least one Ready node at the new version.
     ExtrasInEachZone,
-    /// Every machine of the group is Ready.
+    /// Every node in the group is Ready.
     GroupReady,
-    /// Every app has all its pods Ready.
+    /// Every workload has all its pods Ready.
     Apps,
-    /// kops would call the cluster valid.
+    /// kOps cluster validation would pass.
     Validation,
-    /// No budget says that none of its pods may ever go.
+    /// No PodDisruptionBudget is configured so that it can never allow an eviction.
     BudgetsPermit,
 }
 
 impl Condition {
-    /// All of them.
+    /// Every condition.
     pub const ALL: [Condition; 14] = [
         Condition::Api,
         Condition::NodeReady,
@@ -64,7 +64,7 @@ impl Condition {
         Condition::BudgetsPermit,
     ];
 
-    /// The name in a plan's TOML.
+    /// Returns the condition's name in a plan's TOML.
     pub const fn name(self) -> &'static str {
         match self {
             Condition::Api => "api",
@@ -84,7 +84,7 @@ impl Condition {
         }
     }
 
-    /// What changes of it would be seen by.
+    /// Returns the kind of cluster change that can alter this condition's result.
     pub(super) const fn sight(self) -> Sight {
         match self {
             Condition::NodeReady
@@ -104,17 +104,17 @@ impl Condition {
     }
 }
 
-/// What a gate is about.
+/// The nodes that a health check applies to.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Subject<'a> {
     pub(super) group: Group,
-    /// The unit's machine.
+    /// The instance being upgraded, or `None` for a check of the whole group.
     pub(super) machine: Option<Machine>,
-    /// Machines launched ahead.
+    /// The group's surge nodes.
     pub(super) extras: &'a [Machine],
 }
 
-/// Why a condition does not hold; `None` if it does.
+/// Returns why `condition` is not met, or `None` if it is.
 pub(super) fn unmet(condition: Condition, subject: Subject<'_>, seen: &Reported<'_>) -> Option<String> {
     if seen.api.is_err() {
         return Some("the API server is not responding".to_owned());
@@ -164,7 +164,8 @@ fn not_ready(machine: Machine, seen: &Reported<'_>) -> Option<String> {
     }
 }
 
-/// A machine that is awaited, and why the cloud has refused it, if it has.
+/// Describes an instance that has not been launched yet, including the cloud provider's reason if it refused the
+/// launch.
 pub(super) fn not_launched(machine: Machine, seen: &Reported<'_>) -> Option<String> {
     let Machine::Coming(..) = machine else { return None };
     Some(match machine.refused(seen) {
@@ -188,7 +189,7 @@ fn static_pods(master: MasterId, with_etcd: bool, seen: &Reported<'_>) -> Option
     failing.next().map(|process| format!("{} on control-plane node {} is not ready", process.name(), master.0 + 1))
 }
 
-/// What is wrong with the masters, one that is about to go left out.
+/// Returns the first problem with the control-plane nodes, ignoring `except`, which is about to be removed.
 fn control_plane(except: Option<NodeId>, seen: &Reported<'_>) -> Option<String> {
     let machines = || Group::Masters.machines(seen).filter(|(node, _)| Some(*node) != except);
     if let Some(why) = machines().find_map(|(node, _)| unfit(node, seen)) {
@@ -201,8 +202,8 @@ fn control_plane(except: Option<NodeId>, seen: &Reported<'_>) -> Option<String> 
     machines().filter_map(|(_, machine)| machine.master).find_map(|master| static_pods(master, true, seen))
 }
 
-/// Why a member had better stay. Source: cluster-api controlplane/kubeadm, `targetEtcdClusterHealthy` and
-/// `targetKubernetesControlPlaneComponentsHealthy`.
+/// Returns why removing this node's etcd member is unsafe, if it is. Source: cluster-api controlplane/kubeadm,
+/// `targetEtcdClusterHealthy` and `targetKubernetesControlPlaneComponentsHealthy`.
 fn not_removable(master: MasterId, seen: &Reported<'_>) -> Option<String> {
     let standing = |member: MasterId| seen.members.standing(member);
     if let Some(learner) = seen.members.members().find(|member| standing(*member) == Some(Membership::Learner)) {
@@ -232,7 +233,7 @@ fn group_ready(group: Group, seen: &Reported<'_>) -> Option<String> {
 }
 
 fn extras_in_each_zone(subject: Subject<'_>, seen: &Reported<'_>) -> Option<String> {
-    // A machine of the group at the new version is new, whoever launched it.
+    // Any instance in the group at the target version counts as new, even if this tool did not launch it.
     let new = subject.group.machines(seen).filter(|(_, machine)| machine.version == seen.target(machine.pool));
     let nodes: Vec<NodeId> = new.map(|(node, _)| node).collect();
     let ready = |node: &NodeId| unfit(*node, seen).is_none();
@@ -257,12 +258,13 @@ fn apps(seen: &Reported<'_>) -> Option<String> {
     })
 }
 
-/// How many machines of a group are not Ready, those of `except` left out.
+/// Counts the group's nodes that are not Ready, ignoring those for which `except` returns true.
 pub(super) fn unready(group: Group, except: impl Fn(NodeId) -> bool, seen: &Reported<'_>) -> usize {
     group.machines(seen).filter(|(node, _)| unfit(*node, seen).is_some() && !except(*node)).count()
 }
 
-/// The least place of a worker group that no running machine has and nobody has claimed, in the zone of `like`.
+/// Returns the lowest slot in the same zone as slot `like` that is neither occupied by a running instance nor in
+/// `claimed`.
 pub(super) fn free_slot(group: Group, like: u32, claimed: &[u32], seen: &Reported<'_>) -> u32 {
     let zones = group.zones(seen);
     let taken: Vec<u32> = group.machines(seen).map(|(_, machine)| machine.slot).collect();
@@ -270,7 +272,7 @@ pub(super) fn free_slot(group: Group, like: u32, claimed: &[u32], seen: &Reporte
     (0..u32::MAX).find(free).unwrap_or(u32::MAX)
 }
 
-/// Number of machines that the cloud ever launched.
+/// Returns the number of instances launched so far, including terminated ones.
 pub(super) fn launched(seen: &Reported<'_>) -> usize {
     NodeId::from_index(seen.machines()).index()
 }

@@ -1,4 +1,4 @@
-//! A unit's drain, and what it becomes when its deadline has passed.
+//! The drain step of a node upgrade, and its handling of the drain timeout.
 
 use super::plan::{Drain, OnDeadline};
 use crate::base::Span;
@@ -9,22 +9,22 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::store::ApiError;
 
-/// A drain under way.
+/// A drain step in progress.
 #[derive(Clone, Debug)]
 pub(super) struct DrainRun {
     drain: drain::Drain,
-    /// The deadline has passed: what is left is deleted past all budgets.
+    /// Whether the drain has timed out and is now deleting the remaining pods, bypassing PodDisruptionBudgets.
     forced: bool,
-    /// It has failed, and the node is being uncordoned.
+    /// Set while the node is being uncordoned after a failed drain: the uncordon command's ID and the failure.
     gives_up: Option<(u32, DrainFailure)>,
 }
 
 /// Why a drain failed.
 #[derive(Clone, Debug)]
 pub(super) struct DrainFailure {
-    /// In the tool's words.
+    /// The error message, worded as the upgrade tool would print it.
     pub(super) text: String,
-    /// Whether trying again can help only once something has changed.
+    /// Whether a retry is pointless until the cluster changes.
     pub(super) settled: bool,
 }
 
@@ -34,7 +34,7 @@ impl DrainRun {
         DrainRun { drain: drain::Drain::of_cordoned(node, plan.how).honoring(honors), forced: false, gives_up: None }
     }
 
-    /// Goes as far as it can now; the result once there is one.
+    /// Advances the drain as far as possible. Returns the result once it has finished.
     pub(super) fn step(
         &mut self,
         node: NodeId,
@@ -60,7 +60,7 @@ impl DrainRun {
             OnDeadline::Force(wait) if is_late(&drained) => {
                 turn.remark(format!("deleting the remaining pods, bypassing PodDisruptionBudgets: {text}"));
                 self.force(node, plan.how, wait);
-                // What is left is deleted in this call.
+                // Start deleting the remaining pods in this same turn.
                 self.drain.step(turn).map(|_| Ok(()))
             }
             OnDeadline::Uncordon => {
@@ -77,7 +77,7 @@ impl DrainRun {
         self.drain = drain::Drain::of_cordoned(node, how);
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&self, turn: &mut Turn<'_, '_>) {
         if self.gives_up.is_none() {
             self.drain.arm(turn);
@@ -91,7 +91,7 @@ fn failure(text: String, drained: &Drained) -> DrainFailure {
     DrainFailure { text, settled: drained.errors.iter().all(settled) }
 }
 
-/// Whether nothing but the deadline was wrong.
+/// Whether the drain failed only because it timed out.
 fn is_late(drained: &Drained) -> bool {
     let late = |error: &DrainError| matches!(error, DrainError::Refused(_) | DrainError::Terminating(_));
     !drained.errors.is_empty() && drained.errors.iter().all(late)

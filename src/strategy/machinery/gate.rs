@@ -1,4 +1,5 @@
-//! A gate under way: looks on ticks, counts successes in a row, gives up at the first look after its deadline.
+//! Runs a health check: polls its conditions, counts consecutive successes, and fails at the first unsuccessful poll
+//! after the deadline.
 
 use super::condition::{Subject, unmet};
 use super::plan::Gate;
@@ -6,7 +7,7 @@ use crate::base::Time;
 use crate::strategy::actor::{NotYet, Poll};
 use crate::strategy::turn::Turn;
 
-/// A gate under way.
+/// A health check in progress.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct GateRun {
     passed: u32,
@@ -16,20 +17,20 @@ pub(super) struct GateRun {
 
 #[derive(Clone, Copy, Debug)]
 enum Next {
-    /// A look at this moment.
+    /// The next check is at this time.
     At(Time),
-    /// The look at this moment failed; the next falls on a tick from there.
+    /// A check failed at this time; retries follow at multiples of the polling interval from then.
     Retry(Time),
 }
 
 impl GateRun {
-    /// From now on; the first look is at once.
+    /// Starts the health check. The first poll is at `now`.
     pub(super) fn begin(gate: &Gate, now: Time) -> GateRun {
         let deadline = gate.deadline.map_or(Time::NEVER, |deadline| now + deadline);
         GateRun { passed: 0, deadline, next: Next::At(now) }
     }
 
-    /// Looks where a look is due; the result once there is one.
+    /// Evaluates the conditions if a poll is due. Returns the result once the health check has passed or timed out.
     pub(super) fn step(
         &mut self,
         gate: &Gate,
@@ -51,14 +52,14 @@ impl GateRun {
         };
         self.passed = 0;
         self.next = match self.next {
-            // One grid of ticks from the first failure on.
+            // Keep retries aligned to the first failure.
             Next::Retry(since) => Next::Retry(since),
             Next::At(_) => Next::Retry(now),
         };
         (now >= self.deadline).then_some(Err(why))
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&self, gate: &Gate, subject: Subject<'_>, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         match self.next {
@@ -74,7 +75,7 @@ impl GateRun {
                 turn.until(tick.from(self.deadline).max(tick.after(now)));
                 match failing(gate, subject, turn) {
                     Some(why) => turn.blocked(NotYet::Gate(why)),
-                    // It became so between two ticks: the next one finds it so, or finds it changed again.
+                    // The conditions became true between two polls, so wake up for the next poll to recheck them.
                     None => turn.until(tick.after(now)),
                 }
             }

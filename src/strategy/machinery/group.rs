@@ -1,4 +1,5 @@
-//! One group's turn: selection, machines ahead, marks, units at the stage's pace, and what is done at the end.
+//! The upgrade of one node group: node selection, surge, tainting or cordoning, the per-node upgrades, and the
+//! finishing steps.
 
 mod ahead;
 mod pace;
@@ -21,44 +22,46 @@ use crate::world::ids::NodeId;
 use crate::world::messages::command::Command;
 use crate::world::messages::fact::StepPhase;
 
-/// Why a group was left.
+/// Why a node group's upgrade was aborted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Left {
-    /// What the tool says.
+    /// The error message.
     pub(super) text: String,
-    /// Whether the plan stops with it.
+    /// Whether the error also stops the whole plan.
     pub(super) stops: bool,
 }
 
-/// A group whose turn it is.
+/// The state machine of one node group's upgrade.
 #[derive(Clone, Debug)]
 pub(super) struct GroupRun {
     group: Group,
     honors: Honors,
-    /// All machines that were selected.
+    /// All nodes selected for upgrade.
     selected: Vec<NodeId>,
-    /// Size of the group when its turn began.
+    /// Size of the group when its upgrade started.
     size: usize,
     pending: VecDeque<NodeId>,
-    /// Why it goes back, once it does.
+    /// The reason for the rollback. Empty unless the group is rolling back.
     goes_back: String,
-    /// Machines that an earlier run brought past their transition or out of etcd, and the step that is next.
+    /// Nodes that an interrupted run already upgraded or removed from etcd, each with the index of the step to resume
+    /// at.
     half_way: Vec<(NodeId, usize)>,
     running: Vec<UnitRun>,
-    /// When the first unit began.
+    /// When the first node's upgrade started.
     began: Option<Time>,
     /// When the plan's first stage began.
     waits_since: Time,
     extras: Vec<Machine>,
-    /// There was no room for all machines ahead: one is there, and units go one by one.
+    /// Whether the cloud provider lacked capacity for the full surge, so that nodes are upgraded one at a time with a
+    /// single surge node.
     is_short: bool,
-    /// Machines that an earlier run launched ahead and did not use.
+    /// Surge nodes that an interrupted run launched but did not use.
     left_over: Vec<NodeId>,
-    /// How many machines an earlier run gave the group beyond its size.
+    /// Number of instances above the group's size that an interrupted run added.
     surplus: usize,
     claimed: Vec<u32>,
     quarantined: usize,
-    /// The selected machines are gone: there is no way back.
+    /// Whether the old nodes have been deleted, which makes a rollback impossible.
     retired: bool,
     state: State,
 }
@@ -70,9 +73,9 @@ enum State {
     Surge(GateRun),
     Premark(Sweep),
     Rolling,
-    /// Between two batches.
+    /// Waiting between two batches until this time.
     BatchSoak(Time),
-    /// The so-manieth of the last things begins.
+    /// About to start the finishing step with this index in `Stage::finish`.
     Finish(usize),
     FinishSoak {
         at: usize,
@@ -80,19 +83,19 @@ enum State {
         rolls_back: bool,
     },
     FinishGate(usize, GateRun),
-    /// Machines launched ahead go; their units are the running ones.
+    /// Removing the surge nodes, as the finishing step with this index. `running` holds the removal in progress.
     Extras(usize),
-    /// Units under way are finished, nothing else begins.
+    /// Aborting: node upgrades in progress finish, but no new ones start.
     Abort(Left),
-    /// Old machines are taken back into use.
+    /// Rolling back: returning the old nodes to service.
     Uncordon(Sweep),
-    /// New machines are emptied and go.
+    /// Rolling back: draining and removing the new nodes.
     Back,
     Over(Result<(), Left>),
 }
 
 impl State {
-    /// Whether units have begun and the turn is neither over nor on its way back.
+    /// Whether the group is past its preparation and has not finished, aborted or started to roll back.
     fn goes_forward(&self) -> bool {
         match self {
             State::Rolling
@@ -108,8 +111,8 @@ impl State {
 }
 
 impl GroupRun {
-    /// The turn of a group; `None` where nothing of it is left to do. `start`: when the plan first began; `left_over`:
-    /// machines that an earlier run launched ahead, of which the group takes its own.
+    /// Creates a group's upgrade, or returns `None` if there is nothing to do. `start` is when the plan first started.
+    /// `left_over` holds the surge nodes of an interrupted run; the group takes its own out of it.
     pub(super) fn new(
         group: Group,
         stage: &Stage,
@@ -119,13 +122,13 @@ impl GroupRun {
     ) -> Option<GroupRun> {
         let seen = turn.seen;
         let Selected { nodes, half_way, size } = select(group, stage, start, turn);
-        // Only machines of one pool, or masters, have others launched ahead of them.
+        // Only a single node pool or the control plane can have surge nodes.
         let launches = matches!(group, Group::Masters | Group::Workers(_));
         let (own, others): (Vec<NodeId>, Vec<NodeId>) =
             left_over.iter().partition(|node| launches && group.has(seen.instance(**node), seen));
         *left_over = others;
         let surplus = if own.is_empty() { 0 } else { surplus(group, seen) };
-        // An earlier run may have upgraded them all and left only the machines that were launched ahead.
+        // An interrupted run may have upgraded every node but not yet removed the surge nodes.
         let shrinks = |last: &Finish| matches!(last, Finish::RemoveExtras(_) | Finish::ShrinkGroup(_));
         let unfinished = !own.is_empty() && stage.finish.iter().any(shrinks);
         (!nodes.is_empty() || unfinished).then(|| GroupRun {
@@ -150,7 +153,7 @@ impl GroupRun {
         })
     }
 
-    /// The same group, which has waited for its turn since then.
+    /// Records the time since which the group has been waiting for its upgrade to start.
     pub(super) fn waiting_since(self, since: Time) -> GroupRun {
         GroupRun { waits_since: since, ..self }
     }
@@ -163,12 +166,13 @@ impl GroupRun {
         self.group
     }
 
-    /// How it ended, if it has.
+    /// Returns the result once the group's upgrade has finished.
     pub(super) fn result(&self) -> Option<&Result<(), Left>> {
         if let State::Over(result) = &self.state { Some(result) } else { None }
     }
 
-    /// Goes as far as it can now. `open`: whether a unit may begin.
+    /// Advances the group's upgrade as far as possible. `open` is whether the maintenance window lets a node upgrade
+    /// start.
     pub(super) fn step(&mut self, stage: &Stage, open: bool, turn: &mut Turn<'_, '_>) {
         self.step_units(stage, turn);
         while let Some(next) = self.next(stage, open, turn) {
@@ -213,7 +217,8 @@ impl GroupRun {
             crew.taken |= !alone && unit.is_alone();
             freed |= unit.is_alone() && !over && unit.result().is_some();
         }
-        // The guard is free, or the slowest has ended its step, for one that has had its turn here already.
+        // The quorum guard was released or the slowest node finished its step, which may unblock a node that the loop
+        // above already visited.
         if freed || last(&self.running) != held_at {
             self.step_units(stage, turn);
         }
@@ -272,14 +277,14 @@ impl GroupRun {
                 self.running.retain(|unit| unit.result().is_none());
                 self.running.is_empty().then_some(State::Over(Err(left)))
             }
-            // What fails is tried again until it is done.
+            // Failed commands are retried until they succeed.
             State::Uncordon(sweep) => sweep.step(true, turn).map(|_| State::Back),
             State::Back => self.back(turn),
             State::Over(_) => None,
         }
     }
 
-    /// When the operator cancels the group's turn, as things stand.
+    /// Returns when the operator will cancel this group's upgrade, if that is configured and still possible.
     fn cancels_at(&self, stage: &Stage) -> Option<Time> {
         let after = stage.rollback.after.filter(|_| !self.retired)?;
         self.began.filter(|_| self.state.goes_forward()).map(|began| began + after)
@@ -299,7 +304,7 @@ impl GroupRun {
         Some(self.checked(result?, gate.class, stage, turn).unwrap_or(State::Finish(at + 1)))
     }
 
-    /// The next of the new machines goes.
+    /// Starts removing the next new node during a rollback, or ends the rollback if none is left.
     fn back(&mut self, turn: &Turn<'_, '_>) -> Option<State> {
         self.running.retain(|unit| unit.result().is_none());
         if !self.running.is_empty() {
@@ -317,7 +322,7 @@ impl GroupRun {
         Subject { group: self.group, machine: None, extras: &self.extras }
     }
 
-    /// What follows from a gate's failure; nothing from its success, or where failures are ignored.
+    /// Returns the state to enter after a failed health check, or `None` if the check passed or its failure is ignored.
     fn checked(
         &mut self,
         result: Result<(), String>,
@@ -375,7 +380,8 @@ impl GroupRun {
         (self.running.len() > under_way).then_some(State::Rolling)
     }
 
-    /// Takes out units that are over; what follows from one that failed.
+    /// Removes finished node upgrades from `running` and handles their failures. Returns the next state if a failure
+    /// ends the group's upgrade.
     fn collect(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<State> {
         let mut failed: Vec<(NodeId, Failure)> = Vec::new();
         for unit in &self.running {
@@ -421,11 +427,11 @@ impl GroupRun {
                 };
                 State::FinishSoak { at, until, rolls_back }
             }
-            // What was ordered just now is seen by the next look.
+            // Delay the first check by one interval so that it sees the effect of the commands just sent.
             Some(Finish::Gate(gate)) => State::FinishGate(at, GateRun::begin(gate, turn.now() + gate.every)),
             Some(Finish::RemoveExtras(_)) => {
                 let nodes: Vec<NodeId> = self.extras.iter().filter_map(|machine| machine.node(turn.seen)).collect();
-                // A machine that was left behind keeps one of those launched ahead.
+                // Keep one surge node for each quarantined node.
                 let stay = self.quarantined.min(nodes.len());
                 self.pending = nodes[..nodes.len() - stay].iter().copied().collect();
                 State::Extras(at)
@@ -464,7 +470,7 @@ impl GroupRun {
         }
     }
 
-    /// What follows from an error that ends the group's turn.
+    /// Reports an error that ends the group's upgrade and returns the next state: rollback or abort.
     fn left(&mut self, class: Class, text: String, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
         let text = format!("node group {}: {text}", self.group.name(turn.seen));
         turn.remark(text.clone());
@@ -495,7 +501,7 @@ impl GroupRun {
         State::Uncordon(Sweep::of(orders, turn))
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&mut self, stage: &Stage, open: bool, turn: &mut Turn<'_, '_>) {
         if let Some(at) = self.cancels_at(stage) {
             turn.until(at);
@@ -546,7 +552,7 @@ impl GroupRun {
     }
 }
 
-/// The steps of the units that are under way in a state.
+/// Returns the per-node steps that apply in `state`: upgrade, surge node removal or rollback (`back`).
 fn steps<'s>(state: &State, stage: &'s Stage, back: &'s [Step]) -> &'s [Step] {
     match state {
         State::Extras(at) => match stage.finish.get(*at) {

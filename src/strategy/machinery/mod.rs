@@ -3,14 +3,14 @@
 //! The kOps and `by-hand` strategies do not use it; each has its own state machine.
 //!
 //! ```text
-//! run (stages, errors by class) -> group (selection, pace, surge, finish, rollback) -> unit (its steps)
+//! run (stages, errors by class) -> group (selection, pace, surge, finish, rollback) -> unit (one node's steps)
 //!                                                                     drain, swap, gate <-+
 //! ```
 //!
-//! Every wait is a poll with the tool's own period, or an alarm, so that a plan that waits costs nothing while nothing
-//! changes. kops stays beside it and shares drains and the validation: its roll detaches machines from the end of its
-//! list, validates between any two finishers of one pipeline, and carries eras of rules of its own; as primitives they
-//! would have one user each.
+//! Every wait is either a timer or a poll at the tool's own interval, so a waiting plan costs nothing to simulate while
+//! the cluster is unchanged. kOps shares only the drain and validation code. Its rolling update detaches instances from
+//! the end of its list, validates each time a concurrent replacement finishes, and has version-specific rules; no other
+//! strategy would use these as primitives.
 
 pub mod arrival;
 mod back;

@@ -1,4 +1,4 @@
-//! Who comes first, and when each machine's own agent looks.
+//! The order in which nodes are upgraded, and the polling schedules of per-node agents.
 
 use super::plan::{Order, Pace, Stage};
 use crate::base::{Name, Time};
@@ -8,14 +8,15 @@ use crate::world::ids::NodeId;
 use crate::world::messages::reported::Reported;
 use crate::world::purpose::Purpose;
 
-/// When a machine's own agent looks.
+/// Returns the polling schedule of the agent on `node`, which has a random offset. `None` unless the stage uses
+/// `Pace::Lock`.
 pub(super) fn looks(node: NodeId, stage: &Stage, turn: &Turn<'_, '_>) -> Option<Poll> {
     let Pace::Lock { period, .. } = stage.pace else { return None };
     let name = Name::new("agent").with(Name::new(&turn.seen.instance(node).label));
     Some(Poll { phase: Time::ZERO + turn.seen.draw(Purpose::Operator, name, 0).span_below(period), period })
 }
 
-/// Brings machines into an order.
+/// Sorts `nodes` into upgrade order.
 pub(super) fn put_in_order(nodes: &mut [NodeId], order: Order, seen: &Reported<'_>) {
     let label = |node: &NodeId| Name::new(&seen.instance(*node).label);
     match order {

@@ -1,4 +1,4 @@
-//! Parts that many plans share.
+//! Building blocks shared by many upgrade plans.
 
 use super::condition::Condition;
 use super::plan::*;
@@ -9,22 +9,23 @@ use crate::strategy::shell::typed_drain;
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
 
-/// client-go's default rate and burst. Source: client-go `rest/config.go`.
+/// client-go's default QPS and burst. Source: client-go `rest/config.go`.
 pub const CLIENT_GO_RATE: (u32, u32) = (5, 10);
-/// Time between two looks of a controller that watches: what it waits for it knows within a second. Ours.
+/// Polling interval that approximates a controller's watch. Estimate: it sees a change within a second.
 pub const WATCHES: Span = Span::secs(1);
-/// Time between two looks of a person, or of a script with `kubectl get`. Ours.
+/// Polling interval of an operator or a script that runs `kubectl get`. Estimate.
 pub const SCRIPT_LOOKS: Span = Span::secs(10);
 
 impl Plan {
-    /// Stages from this moment on, any time, at client-go's rate.
+    /// Creates a plan that starts at `start`, has no maintenance window and uses client-go's default rate limit.
     pub fn of(start: Span, stages: Vec<Stage>) -> Plan {
         Plan { start, api_rate: CLIENT_GO_RATE, stages, window: None }
     }
 }
 
 impl Stage {
-    /// Outdated machines of these groups, one after another as listed, by these steps; the first error stops the run.
+    /// Creates a stage that applies `steps` to the outdated nodes of `groups`, one at a time in list order. The first
+    /// error stops the plan.
     pub fn of(name: &str, groups: Groups, steps: Vec<Step>) -> Stage {
         Stage {
             name: name.to_owned(),
@@ -52,60 +53,62 @@ impl Stage {
             on_error: OnError::all(Action::StopRun),
         }
     }
-    /// A new template for an app, and nothing else until it is rolled out.
+    /// Creates a stage that only restarts the workload `app` and waits for its rollout to finish.
     pub fn rollout(name: &str, app: &str, deadline: Option<Span>) -> Stage {
         let rollout = Rollout { app: app.to_owned(), deadline };
         Stage { rollout: Some(rollout), ..Stage::of(name, Groups::Named(Vec::new()), Vec::new()) }
     }
-    /// So many at a time.
+    /// Sets the maximum number of nodes to upgrade concurrently.
     pub fn at_once(self, most: Amount) -> Stage {
         Stage { pace: Pace::Window { most, brake: false }, ..self }
     }
 }
 
-/// Between two evictions of the drain library where it is told to wait for nothing: its client's 5 requests a second.
+/// Interval between evictions when the drain library's retry delay is zero, set by its client's limit of 5 requests per
+/// second.
 pub const NO_DELAY: Span = Span::millis(200);
 
-/// Attempts to drain, so long each, of a controller whose back-off doubles from 5 ms to 1000 s with each that fails.
-/// Estimate: a second at first, the longest after half an hour. Source: client-go `util/workqueue`,
-/// DefaultTypedControllerRateLimiter, which controller-runtime has, too.
+/// Returns drain attempts of duration `length` for a controller whose backoff doubles from 5 ms to 1000 s with each
+/// failure. Estimate: pauses of one second at first, and the maximum after half an hour. Source: client-go
+/// `util/workqueue`, DefaultTypedControllerRateLimiter, which controller-runtime also uses.
 pub const fn controllers_attempts(length: Span) -> Attempts {
     Attempts { length, pause: Span::secs(1), slow_after: Span::mins(30), slow_pause: Span::secs(1000) }
 }
 
-/// A drain as kubectl does it, without a deadline.
+/// Returns a kubectl-style drain without a timeout.
 pub const fn evicts() -> Drain {
     Drain { how: DrainSettings::new(), on_deadline: OnDeadline::Fail }
 }
 
-/// A drain that fails at its deadline; zero is none.
+/// Returns a drain step that fails after `timeout`. Zero means no timeout.
 pub fn drain_within(timeout: Span) -> Step {
     let timeout = Some(timeout).filter(|timeout| !timeout.is_zero());
     Step::Drain(Drain { how: DrainSettings { timeout, ..DrainSettings::new() }, on_deadline: OnDeadline::Fail })
 }
 
-/// The same, as a person types it: with the `drain_timeout` and the flags that the settings say.
+/// Returns a `kubectl drain` step that uses the `drain_timeout` setting and the flags configured in `values`.
 pub(in crate::strategy) fn typed_within(values: &Values) -> Step {
     let timeout = Some(values.span("drain_timeout")).filter(|timeout| !timeout.is_zero());
     let how = DrainSettings { timeout, ..typed_drain(values).unwrap_or_default() };
     Step::Drain(Drain { how, on_deadline: OnDeadline::Fail })
 }
 
-/// A drain that deletes what is left at its deadline, and goes on once that is gone, or after as long as pods may take.
+/// Returns a drain step that deletes the remaining pods after `timeout`, then waits at most `FORCED` for them to
+/// terminate.
 pub fn drain_then_force(timeout: Span) -> Step {
     let how = DrainSettings { timeout: Some(timeout), ..DrainSettings::new() };
     Step::Drain(Drain { how, on_deadline: OnDeadline::Force(FORCED) })
 }
 
-/// How long forced deletions are waited for. Ours: longer than pods' grace commonly is.
+/// How long to wait for force-deleted pods. Estimate: longer than a typical termination grace period.
 pub const FORCED: Span = Span::mins(1);
 
-/// The unit's machine must be Ready.
+/// Returns a health check that waits for the upgraded node to be Ready, polling at interval `every`.
 pub fn node_ready(every: Span) -> Gate {
     Gate::of(vec![Condition::NodeReady], every)
 }
 
-/// The swap of all processes of a master that are parts of one binary, by somebody who watches.
+/// Returns an upgrade of control-plane components that run as a single binary and therefore restart together.
 pub fn swap_as_one() -> Swap {
     Swap {
         processes: MasterProcess::ALL.to_vec(),
@@ -117,8 +120,9 @@ pub fn swap_as_one() -> Swap {
     }
 }
 
-/// A hidden control plane: replicas replaced one at a time, each out of the load balancer first, no drain, no order in
-/// etcd that anybody outside could see. What it costs is that a replica is gone as long as its machine takes.
+/// Returns the stage for a provider-managed control plane. Replicas are deregistered from the load balancer and
+/// replaced one at a time, with no drain and no visible etcd ordering. Each replica is unavailable until its new
+/// instance is up.
 pub fn managed_control_plane() -> Stage {
     let steps = vec![
         Step::Deregister,
@@ -129,15 +133,16 @@ pub fn managed_control_plane() -> Stage {
     Stage { order: Order::Random, ..Stage::of("control plane", Groups::Masters, steps) }
 }
 
-/// A hidden control plane whose new servers come first: one that is not healthy within its time is taken away again,
-/// and those that were replaced before it go back to the old version in the same way.
+/// Returns the stage for a managed control plane that launches each new replica before removing the old one. A replica
+/// that is not healthy within `deadline` is removed, and those already replaced are rolled back the same way.
 pub fn reverting_control_plane(deadline: Span) -> Stage {
     let steps = master_behind_its_successor(Some(deadline));
     let on_error = OnError { gate: Action::RollBack, provision: Action::RollBack, ..OnError::retries(MANAGED_LOOKS) };
     Stage { order: Order::Random, on_error, ..Stage::of("control plane", Groups::Masters, steps) }
 }
 
-/// A master's life that ends once its successor serves: it leaves the load balancer and etcd, and goes.
+/// Returns the steps that launch a new control-plane node, wait until it serves, and then remove the old one from the
+/// load balancer and etcd and terminate it.
 pub fn master_behind_its_successor(deadline: Option<Span>) -> Vec<Step> {
     let serves = Gate::of(vec![Condition::NodeReady, Condition::ControlPlane], MANAGED_LOOKS);
     vec![
@@ -151,44 +156,48 @@ pub fn master_behind_its_successor(deadline: Option<Span>) -> Vec<Step> {
     ]
 }
 
-/// Time for a managed load balancer to let a replica go. Ours: above its usual deregistration.
+/// Time for a managed load balancer to deregister a replica. Estimate: longer than a typical deregistration.
 const MANAGED_DEREGISTRATION: Span = Span::secs(30);
-/// Time between two looks at a managed control plane. Ours.
+/// Polling interval of health checks on a managed control plane. Estimate.
 const MANAGED_LOOKS: Span = Span::secs(10);
 
-/// A replacement for each unit first, at most `surge` of them at a time; other units go without.
+/// Returns a step that launches a node's replacement first, for at most `surge` nodes at a time. Further nodes proceed
+/// without one.
 pub fn surge_first(surge: IntOrPercent, ready: Gate) -> Step {
     Step::Surge { most: Amount::up(surge), until: ready }
 }
 
-/// How many units of a surge and those that go without together: the sum of both, of any size of group.
+/// Returns a concurrency of `surge` (rounded up) plus `unavailable` (rounded down) nodes, like a Deployment's
+/// `maxSurge` and `maxUnavailable`.
 pub fn surge_and(surge: IntOrPercent, unavailable: IntOrPercent) -> Pace {
     Pace::Surge { surge: Amount::up(surge), unavailable: Amount::down(unavailable) }
 }
 
-/// A master's static pods in kubeadm's order, etcd left out.
+/// The control-plane static pods other than etcd, in the order that kubeadm upgrades them.
 pub const SERVERS: [MasterProcess; 3] =
     [MasterProcess::ApiServer, MasterProcess::ControllerManager, MasterProcess::Scheduler];
 
-/// A second set of machines, so many of the group's size; once all are Ready, all old ones are cordoned.
+/// Returns a blue-green stage: launches `green` new nodes (a count or a percentage of the group), and cordons all old
+/// nodes once `ready` passes.
 pub fn blue_green(name: &str, green: IntOrPercent, ready: Gate, steps: Vec<Step>) -> Stage {
     let surge = Surge { by: SurgeBy::Amount(Amount::up(green)), until: ready };
     Stage { surge: Some(surge), premark: Premark::Cordon, ..Stage::of(name, Groups::Workers, steps) }
 }
 
-/// Masters replaced so many at a time: cordoned, drained for at most 15 minutes, terminated; the next when the new one
-/// is Ready with all its static pods.
+/// Returns a stage that replaces up to `most` control-plane nodes at a time. Each is cordoned, drained for at most 15
+/// minutes and terminated; the next starts when the replacement and its static pods are Ready.
 pub fn replaced_masters(most: Amount) -> Stage {
     let drain = drain_within(MASTER_DRAIN);
     Stage::of("masters", Groups::Masters, replaced(drain, MASTER_SETTLE)).at_once(most)
 }
 
-/// How long a master's drain may take. As kops has it (`cmd/kops/rolling-update_cluster.go`, DrainTimeout).
+/// Drain timeout for a control-plane node, as in kOps (`cmd/kops/rolling-update_cluster.go`, DrainTimeout).
 const MASTER_DRAIN: Span = Span::mins(15);
-/// Wait after it. As kops has it (PostDrainDelay).
+/// Delay after draining a control-plane node, as in kOps (PostDrainDelay).
 const MASTER_SETTLE: Span = Span::secs(5);
 
-/// A machine cordoned, drained, terminated; its replacement Ready.
+/// Returns the steps that cordon, drain and terminate a node, then wait for its replacement to be Ready. `settle` is
+/// the delay after the drain.
 pub fn replaced(drain: Step, settle: Span) -> Vec<Step> {
     vec![
         Step::Cordon,

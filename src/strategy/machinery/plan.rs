@@ -1,9 +1,10 @@
-//! A plan as plain data: stages over groups of machines, each with its order, its pace, one unit's life as a list of
-//! steps, and what follows from each class of error. The state machines beside this file run it.
+//! An upgrade plan as plain data. A plan is a list of stages over node groups. Each stage has a node order, a
+//! concurrency, a list of steps to apply to each node, and an action for each class of error. The sibling modules run
+//! it, and call one node's pass through the steps a "unit".
 //!
-//! A unit's life is a list and not a fixed pipeline, since tools differ in order as much as in content: kubeadm swaps
-//! a master's static pods before it drains the node, Talos handles one component on all masters before the next, AKS
-//! reimages what it has drained. What a unit is follows from its steps.
+//! The steps are a list rather than a fixed pipeline because tools differ in their order too: kubeadm upgrades a
+//! control-plane node's static pods before it drains the node, Talos upgrades one component on all control-plane nodes
+//! before the next, and AKS reimages the node that it has drained.
 
 use super::condition::Condition;
 use crate::base::{IntOrPercent, Span, Version};
@@ -11,196 +12,201 @@ use crate::strategy::drain::DrainSettings;
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
 
-/// What an orchestrator does, from its start to its end.
+/// A complete description of what an upgrade tool does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
-    /// When it begins, from the run's start.
+    /// When the upgrade starts, measured from the start of the simulation.
     pub start: Span,
-    /// Requests a second and burst of its API client.
+    /// QPS and burst of the tool's API client.
     pub api_rate: (u32, u32),
-    /// One after another.
+    /// The stages, which run sequentially.
     pub stages: Vec<Stage>,
-    /// When units may begin; `None`: always.
+    /// The maintenance window in which node upgrades may start. `None` means any time.
     pub window: Option<Window>,
 }
 
-/// Times at which a plan may begin a group's turn or a unit; a unit that is under way is finished.
+/// A recurring maintenance window in which a group's or a node's upgrade may start. A node upgrade in progress always
+/// finishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// It opens at this time, from the run's start.
+    /// When the window first opens, measured from the start of the simulation.
     pub opens: Span,
-    /// So long it stays open.
+    /// How long the window stays open.
     pub lasts: Span,
-    /// It opens again so long after it opened; longer than it lasts.
+    /// Interval between openings. Must be longer than `lasts`.
     pub every: Span,
-    /// Whether a group whose turn has begun is finished all the same.
+    /// Whether a node group whose upgrade has started continues after the window closes.
     pub finishes: bool,
 }
 
-/// Groups of machines that are handled in the same way.
+/// One stage of a plan: a set of node groups that are upgraded in the same way.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stage {
-    /// Its name, for messages.
+    /// The stage's name, for messages.
     pub name: String,
-    /// An app that gets a new template instead, and is waited for: the stage is about no machine then.
+    /// A workload to restart and wait for. A stage that sets this touches no nodes.
     pub rollout: Option<Rollout>,
-    /// Which groups.
+    /// The node groups to upgrade.
     pub groups: Groups,
-    /// Whether the groups have their turns together, instead of one after another.
+    /// Whether the groups are upgraded in parallel rather than sequentially.
     pub together: bool,
-    /// Which of their machines.
+    /// Which nodes of each group to upgrade.
     pub select: Select,
-    /// Whether the groups' template is set to the version after, at the group's start.
+    /// Whether a group's instance template is set to the target version when the group's upgrade starts.
     pub template: bool,
-    /// A wait before the stage's first group.
+    /// Delay before the stage's first group starts.
     pub delay: Span,
-    /// What a group waits for before anything else.
+    /// Health check that must pass before a group's upgrade starts.
     pub before: Option<Gate>,
-    /// Machines launched ahead of the group's first unit.
+    /// Surge nodes to launch before the group's first node is upgraded.
     pub surge: Option<Surge>,
-    /// What follows where the cloud has no room for all of them.
+    /// What to do if the cloud provider lacks capacity for all surge nodes.
     pub scarce: Scarce,
-    /// What is done to all selected machines before the first has its turn.
+    /// How to taint or cordon all selected nodes before the first one is upgraded.
     pub premark: Premark,
-    /// Whether that comes before machines are launched ahead, instead of after.
+    /// Whether `premark` is applied before the surge nodes are launched rather than after.
     pub marks_first: bool,
-    /// Who comes first.
+    /// The order in which nodes are upgraded.
     pub order: Order,
-    /// How many at a time.
+    /// How many nodes are upgraded concurrently.
     pub pace: Pace,
-    /// Which of those that wait for their turn may have it now.
+    /// Which pending nodes are eligible to start their upgrade.
     pub admits: Admits,
-    /// One unit's life.
+    /// The steps applied to each node, in order.
     pub steps: Vec<Step>,
-    /// Whether units under way take each step together: none begins the next one before all have ended this one.
+    /// Whether concurrent node upgrades run in lockstep: none starts the next step until all have finished the current
+    /// one.
     pub in_step: bool,
-    /// A unit's life must end within this.
+    /// Time limit for one node's whole upgrade.
     pub limit: Option<Limit>,
-    /// Whether a unit is over whose machine somebody else has deleted; else that is an error of class provision.
+    /// Whether a node counts as done if something else deletes its instance. If false, that is a `Class::Provision`
+    /// error.
     pub skips_gone: bool,
-    /// Whether the plan's window does not matter here: the stage began with the one before, and has waited for it.
+    /// Whether the stage ignores the maintenance window, because it was started together with the previous stage and
+    /// only waited for it.
     pub any_time: bool,
-    /// What is done once all units are over.
+    /// Steps to run after all of a group's nodes are upgraded.
     pub finish: Vec<Finish>,
-    /// How the group goes back to its old machines.
+    /// How a group rolls back to its old nodes.
     pub rollback: Rollback,
-    /// What follows from errors.
+    /// The action for each class of error.
     pub on_error: OnError,
 }
 
-/// What follows where the cloud has no room for all machines that are to be launched ahead.
+/// What to do if the cloud provider lacks capacity for all surge nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scarce {
-    /// They are waited for.
+    /// Keeps waiting for the surge nodes.
     Waits,
-    /// An error of class provision, at once.
+    /// Fails immediately with a `Class::Provision` error.
     Fails,
-    /// The same for machines of an older version than this; others go one by one behind a single machine ahead, if
-    /// there is room for that.
+    /// Fails if any selected node is older than this version. Otherwise upgrades one node at a time with a single surge
+    /// node, provided that one could be launched.
     OneFrom(Version),
 }
 
-/// Which of the machines that wait for their turn may have it now.
+/// Which pending nodes are eligible to start their upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admits {
-    /// Any.
+    /// Every pending node is eligible.
     Any,
-    /// Those all of whose pods their budgets would let go, by a look each so often.
+    /// Only nodes whose pods can all be evicted under their PodDisruptionBudgets, checked at this interval.
     Evictable(Span),
 }
 
-/// How long a unit's whole life may take, as a Job's `activeDeadlineSeconds` says it.
+/// Time limit for one node's whole upgrade, like a Job's `activeDeadlineSeconds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit {
-    /// So long.
+    /// Length of the time limit.
     pub span: Span,
-    /// Whether the first units began with the plan and have waited for the stages before, which counts.
+    /// Whether the clock for a group's first nodes starts with the plan, so that waiting for earlier stages counts
+    /// against the limit.
     pub waited: bool,
 }
 
-/// How a group goes back to its old machines: they are taken back into use, the new ones are cordoned, emptied and go.
-/// Masters, which have none to spare, are replaced again, at the old template. There is no way back once the old machines
-/// are gone.
+/// How a group rolls back: the old nodes return to service, and the new ones are cordoned, drained and removed.
+/// Control-plane nodes are instead replaced again from the old template. A rollback is impossible once the old workers
+/// have been deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rollback {
-    /// The operator cancels and rolls back so long after the first unit began; `None`: never.
+    /// Time after the first node's upgrade starts at which the operator cancels and rolls back. `None` means never.
     pub after: Option<Span>,
-    /// How new machines are emptied.
+    /// How the new nodes are drained.
     pub drain: Drain,
 }
 
-/// A new template for an app, such as an add-on (CNI, cluster DNS, kube-proxy), as `kubectl rollout restart` and
-/// `kubectl rollout status` do it.
+/// A restart of a workload, such as an add-on (CNI, cluster DNS, kube-proxy), as with `kubectl rollout restart`
+/// followed by `kubectl rollout status`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rollout {
-    /// The app's name.
+    /// The workload's name.
     pub app: String,
-    /// It must be complete by then; `None`: it is waited for.
+    /// Timeout for the rollout. `None` means waiting indefinitely.
     pub deadline: Option<Span>,
 }
 
-/// Which groups of machines a stage is about.
+/// The node groups that a stage upgrades.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Groups {
-    /// The masters, as one group.
+    /// The control-plane nodes, as one group.
     Masters,
-    /// All worker groups that the scenario upgrades, by name.
+    /// Every worker node pool that the scenario upgrades, sorted by name.
     Workers,
-    /// The same workers as one group.
+    /// All workers that the scenario upgrades, as one group.
     WorkersAsOne,
-    /// Both, the masters first.
+    /// The control-plane nodes, then each worker node pool that the scenario upgrades.
     All,
-    /// Masters and those workers as one group.
+    /// The control-plane nodes and all workers that the scenario upgrades, as one group.
     Everything,
-    /// These worker groups, in this order.
+    /// The named worker node pools, in this order.
     Named(Vec<String>),
 }
 
 impl Groups {
-    /// Whether they are groups of workers only.
+    /// Whether the groups contain only workers.
     pub fn are_workers(&self) -> bool {
         matches!(self, Groups::Workers | Groups::WorkersAsOne | Groups::Named(_))
     }
 }
 
-/// Which machines of a group.
+/// Which nodes of a group to upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Select {
-    /// Those of an older version, and those that an earlier run left cordoned half-way.
+    /// Nodes that are not at the target version, and nodes that an interrupted run left cordoned.
     Outdated,
-    /// Those of an older minor version.
+    /// Nodes at an older minor version.
     OlderMinor,
-    /// Those of an older patch of the same minor version.
+    /// Nodes at an older patch release of the target minor version.
     OlderPatch,
-    /// All of them, once each.
+    /// Every node, once, regardless of its version.
     All,
-    /// The first so many of the older ones, at least one: a canary.
+    /// A canary: the first outdated nodes up to this amount, and at least one.
     First(Amount),
 }
 
-/// A number of machines: a count, or a share of the group.
+/// A number of nodes, as a count or a percentage of the group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Amount {
-    /// As it was written.
+    /// The configured count or percentage.
     pub of: IntOrPercent,
-    /// How a share is rounded.
+    /// Whether a percentage rounds up rather than down.
     pub up: bool,
 }
 
 impl Amount {
-    /// So many.
+    /// Creates an absolute count.
     pub const fn count(count: u32) -> Amount {
         Amount { of: IntOrPercent::Int(count), up: true }
     }
-    /// Shares round up.
+    /// Creates an amount whose percentage rounds up.
     pub const fn up(of: IntOrPercent) -> Amount {
         Amount { of, up: true }
     }
-    /// Shares round down.
+    /// Creates an amount whose percentage rounds down.
     pub const fn down(of: IntOrPercent) -> Amount {
         Amount { of, up: false }
     }
-    /// How many of a group of `size`; may be zero.
+    /// Returns the number of nodes for a group of `size` nodes. May be zero.
     pub fn of(self, size: usize) -> usize {
         let size = u32::try_from(size).unwrap_or(u32::MAX);
         let count = if self.up { self.of.of_rounding_up(size) } else { self.of.of_rounding_down(size) };
@@ -208,334 +214,344 @@ impl Amount {
     }
 }
 
-/// Machines launched ahead of a group's first unit, beside those that it has.
+/// Extra nodes that are launched before a group's first node is upgraded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Surge {
-    /// How many.
+    /// How many surge nodes to launch.
     pub by: SurgeBy,
-    /// What the group waits for then.
+    /// Health check to wait for after launching the surge nodes.
     pub until: Gate,
 }
 
-/// How many machines are launched ahead.
+/// How many surge nodes to launch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SurgeBy {
-    /// So many of the group's size.
+    /// A count, or a percentage of the group's size.
     Amount(Amount),
-    /// The same, but no more than there are machines to replace.
+    /// A count or a percentage of the group's size, capped at the number of nodes to replace.
     UpTo(Amount),
-    /// The larger of so many for each zone, and this amount (EKS).
+    /// The larger of `each` nodes per zone and `least` (EKS).
     PerZone {
-        /// For each zone.
+        /// Surge nodes per zone.
         each: u32,
-        /// At least.
+        /// Minimum total number of surge nodes.
         least: Amount,
     },
 }
 
-/// What is done to all selected machines before the first has its turn.
+/// How all selected nodes are tainted or cordoned before the first one is upgraded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Premark {
-    /// Nothing.
+    /// Leaves the nodes unchanged.
     None,
-    /// A soft taint: new pods go elsewhere where they can.
+    /// Adds a soft taint, so that the scheduler prefers other nodes.
     SoftTaint,
-    /// Cordoned: new pods go to new machines only, so that no pod moves twice.
+    /// Cordons the nodes, so that evicted pods land only on new nodes and never move twice.
     Cordon,
-    /// Cordoned, and labelled out of external load balancers.
+    /// Cordons the nodes and labels them for exclusion from external load balancers.
     CordonAndExclude,
 }
 
-/// Who comes first.
+/// The order in which a group's nodes are upgraded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// As the cloud lists them.
+    /// The order in which the cloud provider lists the instances.
     List,
-    /// The last of the list first.
+    /// The reverse of the cloud provider's list order.
     Reverse,
-    /// At random, by the run's seed.
+    /// A random order determined by the run's seed.
     Random,
-    /// By a hash of the machine's name: arbitrary, and always the same.
+    /// Sorted by a hash of the node's name: arbitrary, but the same in every run.
     Hash,
-    /// Zone by zone, and the oldest of a zone first.
+    /// Zone by zone, oldest node first within each zone.
     Zones,
-    /// Machines without pods first, then as listed.
+    /// Nodes with no pods to evict first, then list order.
     EmptyFirst,
 }
 
-/// How many units are under way at a time.
+/// How many nodes are upgraded concurrently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pace {
-    /// Up to so many; the next begins as soon as one is over.
+    /// A sliding window: up to `most` nodes at a time, and the next starts as soon as one finishes.
     Window {
-        /// At least one, whatever it says.
+        /// Maximum number of concurrent node upgrades. Zero is treated as one.
         most: Amount,
-        /// Machines of the group that are not Ready take a place, too, those of units under way excepted.
+        /// Whether other nodes of the group that are not Ready also count against `most`.
         brake: bool,
     },
-    /// Within a budget, which may be zero; machines of the group that are not Ready count against it, too (Karpenter).
+    /// A node disruption budget (Karpenter), which may be zero. Nodes of the group that are not Ready also count
+    /// against it.
     Budget {
-        /// Any time.
+        /// The limit on disrupted nodes that always applies.
         most: Amount,
-        /// While this is open no more than so many.
+        /// An additional limit that applies while the window is open.
         during: Option<(Window, Amount)>,
     },
-    /// As a Deployment does on pods: so many that a machine was launched for first, and so many that go without.
+    /// Up to `surge` plus `unavailable` nodes at a time, like a Deployment's `maxSurge` and `maxUnavailable`.
     Surge {
-        /// With a machine launched first.
+        /// Number of nodes whose replacement is launched first.
         surge: Amount,
-        /// Without; one, if neither says any.
+        /// Number of nodes that proceed without a replacement. Treated as one if both amounts are zero.
         unavailable: Amount,
     },
-    /// So many begin together; when all of them are over, a soak, then the next.
+    /// Upgrades nodes in batches. The next batch starts after the whole previous batch has finished and `soak` has
+    /// passed.
     Batches {
-        /// At least one.
+        /// Nodes per batch. Zero is treated as one.
         size: Amount,
-        /// Between two batches.
+        /// Delay between batches.
         soak: Span,
     },
-    /// Each machine's own agent looks every `period` from a random moment on, and begins if a place is free.
+    /// An agent on each node polls every `period`, from a random offset, and starts the node's upgrade if it can take a
+    /// lock.
     Lock {
-        /// Places.
+        /// Number of nodes that can hold the lock at once.
         capacity: u32,
-        /// Between two looks of one agent.
+        /// Polling interval of each agent.
         period: Span,
-        /// A place is free again so long after it was taken, whatever became of the unit; `None`: never.
+        /// Time after which a held lock expires, even if the node's upgrade has not finished. `None` means never.
         ttl: Option<Span>,
     },
 }
 
-/// One primitive of a unit's life.
+/// One step of a node's upgrade.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// A machine is launched to take this one's place, unless as many units as may have one already; the step ends when
-    /// its gate passes.
+    /// Launches the node's replacement and waits until `until` passes. Skipped if `most` other nodes already have a
+    /// replacement.
     Surge {
-        /// How many units may have one at a time.
+        /// Maximum number of nodes that have a surge replacement at the same time.
         most: Amount,
-        /// What the unit waits for then.
+        /// Health check to wait for after launching the replacement.
         until: Gate,
     },
-    /// Soft taint.
+    /// Adds a soft taint, so that the scheduler prefers other nodes.
     Taint,
-    /// The soft taint is taken away.
+    /// Removes the soft taint.
     Untaint,
-    /// No new pods.
+    /// Marks the node unschedulable.
     Cordon,
-    /// New pods again.
+    /// Marks the node schedulable again.
     Uncordon,
-    /// The label that takes the node out of external load balancers.
+    /// Adds the label that excludes the node from external load balancers.
     Exclude,
-    /// The label is taken away.
+    /// Removes the label that excludes the node from external load balancers.
     Include,
-    /// The cloud takes it out of its load balancers, of a master out of the API's; others wait for nothing.
+    /// Deregisters the node from its cloud load balancers (a control-plane node from the API load balancer), without
+    /// waiting for completion.
     Deregister,
-    /// A master that leads etcd hands over: to the newest master of the version after, if there is one.
+    /// If this node's etcd member is the leader, transfers leadership, preferably to the newest control-plane node at
+    /// the target version.
     MoveLeader,
-    /// A master waits until no other master is between here and its end, as a disruption budget on etcd's guards makes
-    /// it wait; workers wait for nothing.
+    /// Waits until no other control-plane node is between this step and the end of its upgrade, as the
+    /// PodDisruptionBudget of the etcd guard pods enforces. Workers skip this step.
     QuorumGuard,
-    /// A master's etcd member is removed from its group; one that leads hands over first.
+    /// Removes the node's etcd member from the etcd cluster. A leader transfers leadership first.
     RemoveMember,
-    /// Its pods go.
+    /// Drains the node.
     Drain(Drain),
-    /// A snapshot of etcd is taken.
+    /// Takes an etcd snapshot.
     Snapshot,
-    /// etcd is put back to its newest snapshot.
+    /// Restores etcd from its newest snapshot.
     Restore,
-    /// A fixed wait, told as this phase.
+    /// Waits for a fixed duration, reported as the given phase.
     Wait(StepPhase, Span),
-    /// A wait of any length between these, told as this phase.
+    /// Waits for a random duration between the two bounds, reported as the given phase.
     Delay(StepPhase, Span, Span),
-    /// Manifests of a master's static pods are replaced.
+    /// Replaces the static pod manifests on a control-plane node.
     Swap(Swap),
-    /// The machine itself is replaced or upgraded.
+    /// Replaces, upgrades or restarts the instance.
     Transition(Transition),
-    /// A check.
+    /// Waits for a health check to pass.
     Gate(Gate),
 }
 
-/// How a unit's pods go.
+/// Configuration of a drain step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Drain {
-    /// The machine that drains.
+    /// The drain's settings.
     pub how: DrainSettings,
-    /// What its deadline means.
+    /// What to do if the drain times out.
     pub on_deadline: OnDeadline,
 }
 
-/// What a drain that has passed its deadline becomes.
+/// What to do if a drain times out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnDeadline {
-    /// An error of class drain.
+    /// Fails with a `Class::Drain` error.
     Fail,
-    /// The remaining pods are deleted past all budgets; after at most so long the unit goes on.
+    /// Deletes the remaining pods, bypassing PodDisruptionBudgets, and continues after waiting at most this long for
+    /// them.
     Force(Span),
-    /// The unit goes on as if it were empty.
+    /// Continues as if the drain had succeeded.
     GoOn,
-    /// The unit is uncordoned, whatever was wrong with its drain; then it is an error of class drain.
+    /// Uncordons the node and fails with a `Class::Drain` error. Applies to any drain failure, not only a timeout.
     Uncordon,
 }
 
-/// A swap of static pods.
+/// An upgrade of control-plane static pods by replacing their manifests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Swap {
-    /// Which, in order. What has the version already is left alone.
+    /// The components to upgrade, in order. Those already at the target version are skipped.
     pub processes: Vec<MasterProcess>,
-    /// All manifests at once, instead of one after the other.
+    /// Whether all manifests are replaced at once rather than one at a time.
     pub together: bool,
-    /// All are parts of one process: where any is to be replaced, all restart.
+    /// Whether the components run in one process, so that upgrading any of them restarts all.
     pub one_process: bool,
-    /// Time between two looks whether the new pod runs.
+    /// Polling interval while waiting for the new pod to be Ready.
     pub every: Span,
-    /// The new pod must be Ready by then; `None`: no limit.
+    /// Timeout for the new pod to become Ready. `None` means no limit.
     pub deadline: Option<Span>,
-    /// On failure, manifests swapped so far are moved back; etcd's only when it is etcd that failed.
+    /// Whether a failure restores the manifests replaced so far. The etcd manifest is restored only if etcd itself
+    /// failed.
     pub rollback: bool,
 }
 
-/// What happens to the machine itself.
+/// How an instance is replaced, upgraded or restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transition {
-    /// It is terminated; its group launches the next in its place.
+    /// Terminates the instance; its node group launches a replacement.
     Terminate,
-    /// It is terminated. Where a machine was launched to take its place, that one does; else its group launches the next.
+    /// Terminates the instance. Its surge replacement takes over if it has one; otherwise the node group launches a
+    /// replacement.
     Replace,
-    /// It is terminated, and nothing takes its place.
+    /// Terminates the instance without a replacement.
     Retire,
-    /// It is wiped and boots at the template, under the same name.
+    /// Wipes the instance and boots it from the group's template, under the same name.
     Reimage,
-    /// New packages are installed, and it reboots.
+    /// Installs the new packages and reboots the instance.
     Upgrade,
-    /// It reboots as it is.
+    /// Reboots the instance without changing it.
     Reboot,
-    /// New packages are installed, its kubelet restarts, and kube-proxy as if its DaemonSet came with it; containers
-    /// run on.
+    /// Installs the new packages and restarts the kubelet and kube-proxy (as if its DaemonSet were updated at the same
+    /// time). Containers keep running.
     Kubelet,
 }
 
-/// A check that must pass.
+/// A health check that must pass before the upgrade continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gate {
-    /// All of these.
+    /// The conditions, all of which must be met.
     pub conditions: Vec<Condition>,
-    /// Time between two looks while it fails.
+    /// Polling interval while the check fails.
     pub every: Span,
-    /// Successes in a row that it takes; at least one.
+    /// Number of consecutive successes required; at least one.
     pub times: u32,
-    /// Time between two of them.
+    /// Interval between consecutive successful checks.
     pub again: Span,
-    /// It fails at the first look after so long; `None`: it waits for ever.
+    /// Timeout: the first unsuccessful poll after it fails the check. `None` means waiting indefinitely.
     pub deadline: Option<Span>,
-    /// What its failure counts as.
+    /// The error class reported if the check times out.
     pub class: Class,
 }
 
 impl Gate {
-    /// One success is enough; it looks this often and waits for ever.
+    /// Creates a health check that polls at interval `every`, passes on the first success and has no timeout.
     pub fn of(conditions: Vec<Condition>, every: Span) -> Gate {
         Gate { conditions, every, times: 1, again: Span::ZERO, deadline: None, class: Class::Gate }
     }
-    /// With a deadline; zero is none.
+    /// Sets the timeout. Zero means no timeout.
     pub fn within(self, deadline: Span) -> Gate {
         Gate { deadline: Some(deadline).filter(|deadline| !deadline.is_zero()), ..self }
     }
-    /// Its failure is that a machine was not provided.
+    /// Reports a failure of this check as a `Class::Provision` error.
     pub fn provisions(self) -> Gate {
         Gate { class: Class::Provision, ..self }
     }
 }
 
-/// What is done once all units of a group are over.
+/// A step that runs after all of a group's nodes are upgraded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Finish {
-    /// A wait for whoever watches.
+    /// A soak period in which the operator observes the new nodes.
     Soak {
-        /// How long.
+        /// Length of the soak period.
         span: Span,
-        /// The operator finds something wrong after so long, and rolls back.
+        /// Time into the soak period at which the operator finds a problem and rolls back.
         rollback_after: Option<Span>,
     },
-    /// A check.
+    /// Waits for a health check to pass.
     Gate(Gate),
-    /// Machines launched ahead go again, one after another, by these steps.
+    /// Removes the surge nodes one at a time, using these steps.
     RemoveExtras(Vec<Step>),
-    /// The group shrinks by as many as were launched ahead, one after another, each after these steps; who goes its own
-    /// policy says.
+    /// Shrinks the group by the number of surge nodes, one node at a time, using these steps. The group's scale-in
+    /// policy picks the nodes.
     ShrinkGroup(Vec<Step>),
-    /// All machines that the units drained go at once; from then on there is no way back.
+    /// Deletes all the old, drained nodes at once. A rollback is impossible afterwards.
     RetireOld,
 }
 
-/// Kinds of error.
+/// The class of an upgrade error, which selects the `Action` to take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
-    /// A drain, or what belongs to it.
+    /// A drain failed.
     Drain,
-    /// A machine did not come.
+    /// A new instance did not come up, or an instance was deleted unexpectedly.
     Provision,
-    /// A check did not pass in time.
+    /// A health check did not pass in time.
     Gate,
-    /// A static pod did not come back.
+    /// An upgraded static pod did not become Ready in time.
     Swap,
-    /// The API refused an order, or did not answer.
+    /// An API request was rejected or got no response.
     Api,
-    /// etcd would not let a member go.
+    /// The removal of an etcd member failed.
     Quorum,
 }
 
-/// What follows from an error.
+/// What the upgrade tool does after an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Units under way are finished, then the plan fails; everything stays as it is.
+    /// Lets node upgrades in progress finish, then fails the plan without undoing anything.
     StopRun,
-    /// The same, but the next group has its turn before the plan fails.
+    /// Lets node upgrades in progress finish and abandons this group. The remaining groups are still upgraded before
+    /// the plan fails.
     StopGroup,
-    /// The unit stays as it is; the plan goes on, and fails in the end if more than this many stayed.
+    /// Skips the failed node and continues. Up to this many nodes per group (at least one) are skipped; the next
+    /// failure stops the plan.
     Quarantine(Amount),
-    /// The step is tried again after so long; a machine that did not come is terminated and another launched.
+    /// Retries the step after this delay. A surge node that did not come up is terminated and another one launched.
     Retry(Span),
-    /// The unit is uncordoned and waits for another turn.
+    /// Uncordons the node and moves it to the back of the queue.
     PutBack,
-    /// The unit stays as it is and keeps its place; the plan waits for ever.
+    /// Leaves the node as it is, still counting against the concurrency limit. The plan never finishes.
     Hold,
-    /// The unit goes on.
+    /// Continues with the next step.
     Ignore,
-    /// The group goes back to its old machines, and the plan fails.
+    /// Rolls the group back to its old nodes and fails the plan.
     RollBack,
 }
 
-/// What follows from each class of error.
+/// The action to take for each class of error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OnError {
-    /// [`Class::Drain`].
+    /// Action for [`Class::Drain`] errors.
     pub drain: Action,
-    /// [`Class::Provision`].
+    /// Action for [`Class::Provision`] errors.
     pub provision: Action,
-    /// [`Class::Gate`].
+    /// Action for [`Class::Gate`] errors.
     pub gate: Action,
-    /// [`Class::Swap`].
+    /// Action for [`Class::Swap`] errors.
     pub swap: Action,
-    /// [`Class::Api`].
+    /// Action for [`Class::Api`] errors.
     pub api: Action,
-    /// [`Class::Quorum`].
+    /// Action for [`Class::Quorum`] errors.
     pub quorum: Action,
 }
 
 impl OnError {
-    /// The same for all.
+    /// Uses `action` for every class of error.
     pub const fn all(action: Action) -> OnError {
         OnError { drain: action, provision: action, gate: action, swap: action, api: action, quorum: action }
     }
-    /// A controller that reconciles: it tries again, this often, for ever.
+    /// Retries every error indefinitely at interval `every`, like a reconciling controller.
     pub const fn retries(every: Span) -> OnError {
         OnError::all(Action::Retry(every))
     }
-    /// Whether any error makes a group go back.
+    /// Whether any class of error triggers a rollback.
     pub fn rolls_back(&self) -> bool {
         [self.drain, self.provision, self.gate, self.swap, self.api, self.quorum].contains(&Action::RollBack)
     }
-    /// What follows.
+    /// Returns the action for errors of `class`.
     pub const fn of(&self, class: Class) -> Action {
         match class {
             Class::Drain => self.drain,

@@ -1,7 +1,8 @@
-//! A new template for an app, and the wait until it is rolled out.
+//! Restarts a workload and waits for its rollout to finish.
 //!
-//! Source: kubectl `pkg/polymorphichelpers/rollout_status.go`. The status is watched; ours looks every second. A
-//! Deployment that exceeds its progress deadline is an error at once. With OnDelete there is nothing to wait for.
+//! Source: kubectl `pkg/polymorphichelpers/rollout_status.go`. kubectl watches the status; the model polls it every
+//! second. A Deployment that exceeds its progress deadline fails immediately. With the OnDelete update strategy there
+//! is nothing to wait for.
 
 use super::parts::WATCHES;
 use super::plan::Rollout;
@@ -13,10 +14,10 @@ use crate::world::messages::command::Command;
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::spec::{Keeper, RolloutKind};
 
-/// Wait before an order that failed is given again: the tool is run anew. Ours.
+/// Delay before a failed restart request is retried, as if the operator reran the command. Estimate.
 const AGAIN: Span = Span::secs(5);
 
-/// A rollout under way.
+/// A workload rollout in progress.
 #[derive(Clone, Debug)]
 pub(super) struct RolloutRun {
     app: AppId,
@@ -32,7 +33,7 @@ enum State {
 }
 
 impl RolloutRun {
-    /// An error is a name that no app bears, or one whose pods no controller rolls out.
+    /// Prepares the rollout. Fails if the workload does not exist or has no controller that can roll it out.
     pub(super) fn new(asked: &Rollout, seen: &Reported<'_>) -> Result<RolloutRun, String> {
         let found = seen.spec.apps.entries().find(|(_, app)| app.name == asked.app);
         let (app, known) =
@@ -43,7 +44,7 @@ impl RolloutRun {
         Ok(RolloutRun { app, deadline: asked.deadline, state: State::Before(seen.now) })
     }
 
-    /// Goes as far as it can; how it ended, once it has.
+    /// Advances the rollout as far as possible. Returns the result once it has finished.
     pub(super) fn step(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
         let now = turn.now();
         match self.state {
@@ -74,7 +75,7 @@ impl RolloutRun {
         }
     }
 
-    /// Says what it waits for.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&self, turn: &mut Turn<'_, '_>) {
         match self.state {
             State::Before(at) => turn.until(at),
@@ -93,12 +94,12 @@ impl RolloutRun {
 
 enum Progress {
     Complete,
-    /// The condition Progressing is False.
+    /// The Deployment's Progressing condition is False.
     Stalls,
     Waits(String),
 }
 
-/// How far it is; `None` while the API does not answer.
+/// Returns the rollout's progress, or `None` while the API server is not responding.
 fn unfinished(app: AppId, seen: &Reported<'_>) -> Option<Progress> {
     seen.api.ok()?;
     let (store, asked) = (seen.store(), &seen.spec.apps[app]);

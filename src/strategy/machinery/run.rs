@@ -1,4 +1,4 @@
-//! A whole plan under way: its stages, the groups whose turn it is, errors that were left behind, its window.
+//! Runs a whole plan: sequences its stages and node groups, collects errors and applies the maintenance window.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,40 +17,41 @@ use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::Reported;
 
-/// An orchestrator that follows a plan.
+/// An upgrade tool that executes a `Plan`.
 #[derive(Clone, Debug)]
 pub struct Run {
     program: Arc<Program>,
     numbers: OrderNumbers,
-    /// Which stage.
+    /// Index of the current stage.
     stage: usize,
-    /// Until when the stage waits before its first group.
+    /// End of the delay before the current stage's first group.
     delayed: Time,
-    /// Groups of the stage whose turn has not come; the next one first.
+    /// The current stage's groups that have not started yet, in order.
     ahead: Vec<Group>,
     running: Vec<GroupRun>,
-    /// Machines that an earlier run launched ahead, until a group takes them.
+    /// Surge nodes from an interrupted run that no group has claimed yet.
     left_over: Vec<NodeId>,
-    /// When the first group had its turn.
+    /// When the first group's upgrade started.
     began: Option<Time>,
-    /// The app whose new template the stage waits for.
+    /// The workload rollout that the current stage is waiting for.
     rollout: Option<RolloutRun>,
-    /// What went wrong in groups that were left behind.
+    /// Error messages of the groups whose upgrade failed.
     errors: Vec<String>,
     state: State,
 }
 
-/// The immutable part of a run. [`Plan`] is public field by field, so it cannot hold the rest.
+/// The immutable part of a run. All fields of [`Plan`] are public, so adding these to it would break the API.
 #[derive(Clone, Debug)]
 struct Program {
     plan: Plan,
     honors: Honors,
-    /// For these node pools, what replaces the plan's last stage.
+    /// Per-pool overrides of the plan's last stage.
     pools: BTreeMap<PoolId, (Stage, Honors)>,
 }
 
 impl Program {
-    /// How a group is upgraded while the plan is at `stage`, which must be one of its stages.
+    /// Returns the stage and honored annotations for `group`, after per-pool overrides. `stage` must be a reference
+    /// into the plan.
     fn for_group<'p>(&'p self, stage: &'p Stage, group: Group) -> (&'p Stage, Honors) {
         let Group::Workers(pool) = group else { return (stage, Honors::Nothing) };
         let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
@@ -85,7 +86,7 @@ impl Actor for Run {
 }
 
 impl Run {
-    /// Of this plan, before its first call.
+    /// Creates a run of `plan` that has not started yet.
     pub fn new(plan: Plan) -> Run {
         Run {
             program: Arc::new(Program { plan, honors: Honors::Nothing, pools: BTreeMap::new() }),
@@ -152,7 +153,7 @@ impl Run {
         }
     }
 
-    /// Whether anything moved on.
+    /// Advances the current stage. Returns true if a group or a stage started, so that another call may make progress.
     fn advance(&mut self, program: &Program, open: bool, turn: &mut Turn<'_, '_>) -> bool {
         let plan = &program.plan;
         let Some(stage) = plan.stages.get(self.stage) else {
@@ -240,7 +241,7 @@ impl Run {
 }
 
 impl Window {
-    /// The next opening, if it is closed now.
+    /// Returns when the window next opens, or `None` if it is open at `now`.
     pub(super) fn closed_until(self, now: Time) -> Option<Time> {
         if self.open_until(now).is_some() {
             return None;
@@ -248,8 +249,8 @@ impl Window {
         let first = Time::ZERO + self.opens;
         Some(now.last_tick(first, self.every).map_or(first, |opened| opened + self.every))
     }
-    /// When it closes, if it is open now. One that opened before the run began, such as last night's from 22:00 to
-    /// 04:00, is open still.
+    /// Returns when the window closes, or `None` if it is closed at `now`. A window that opened before the simulation
+    /// started, such as 22:00 to 04:00, counts as open.
     pub(super) fn open_until(self, now: Time) -> Option<Time> {
         let first = Time::ZERO + self.opens;
         let closes = match now.last_tick(first, self.every) {
@@ -260,7 +261,7 @@ impl Window {
     }
 }
 
-/// The groups of a stage in their order. An error is a name that no group of workers bears.
+/// Returns a stage's node groups in upgrade order. Fails if the stage names an unknown node pool.
 fn groups(stage: &Stage, seen: &Reported<'_>) -> Result<Vec<Group>, String> {
     let mut pools: Vec<PoolId> = seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).collect();
     pools.sort_by(|one, other| seen.spec.pools[*one].name.cmp(&seen.spec.pools[*other].name));

@@ -1,5 +1,5 @@
-//! Which machines of a group have a turn, and what an earlier run of the same plan has left behind: orchestrators keep
-//! nothing between two runs but what the cluster shows (an older version, a cordon, a machine too many).
+//! Selects the nodes to upgrade and detects what an interrupted run of the same plan left behind. Upgrade tools keep no
+//! state between runs, so this is inferred from the cluster: an old version, a cordoned node or a surplus instance.
 
 use super::arrival::Group;
 use super::order::put_in_order;
@@ -10,22 +10,22 @@ use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::command::Command;
 use crate::world::messages::reported::{Instance, Reported};
 
-/// Machines whose turn comes, in order, and those of them that an earlier run has brought past their transition or out of
-/// etcd, with the step that is next for them.
+/// The nodes to upgrade, in order. `half_way` lists those that an interrupted run already upgraded or removed from
+/// etcd, each with the index of the step to resume at.
 pub(super) struct Selected {
     pub(super) nodes: Vec<NodeId>,
     pub(super) half_way: Vec<(NodeId, usize)>,
-    /// Size of the group.
+    /// Number of running instances in the group, excluding those terminated in this turn.
     pub(super) size: usize,
 }
 
-/// Selects; `start` is when the plan's first run began.
+/// Selects the nodes of `group` to upgrade. `start` is when the plan's first run started.
 pub(super) fn select(group: Group, stage: &Stage, start: Time, turn: &Turn<'_, '_>) -> Selected {
     let (seen, leaving) = (turn.seen, sent_away(turn));
     let machines: Vec<(NodeId, &Instance)> =
         group.machines(seen).filter(|(node, _)| leaving.binary_search(node).is_err()).collect();
     let done = |node: NodeId, machine: &Instance| match stage.select {
-        // What a reboot is for is done by a boot since the plan began.
+        // A node that has booted since the plan started needs no further reboot.
         Select::All => seen.node(node).is_some_and(|object| object.registered > start),
         Select::Outdated | Select::First(_) => machine.version == seen.target(machine.pool),
         Select::OlderMinor => is_same_minor(machine, seen),
@@ -44,7 +44,8 @@ pub(super) fn select(group: Group, stage: &Stage, start: Time, turn: &Turn<'_, '
     let mut half_way: Vec<(NodeId, usize)> = next.map_or_else(Vec::new, |next| {
         finished.into_iter().filter(|node| cordoned(*node)).map(|node| (node, next)).collect()
     });
-    // Without its member a master is never healthy again, and any gate before that step would wait for it.
+    // A control-plane node without an etcd member never becomes healthy again, so any earlier health check would wait
+    // forever. Resume after the removal.
     if let Some(removal) = stage.steps.iter().position(|step| *step == Step::RemoveMember) {
         half_way.extend(nodes.extract_if(.., |node| has_left_etcd(*node, seen)).map(|node| (node, removal + 1)));
     }
@@ -52,7 +53,7 @@ pub(super) fn select(group: Group, stage: &Stage, start: Time, turn: &Turn<'_, '
     Selected { nodes, half_way, size: machines.len() }
 }
 
-/// Machines that were ordered away in this very call, and are shown as running still.
+/// Returns the instances that were terminated in this turn but are still reported as running, sorted by ID.
 pub(super) fn sent_away(turn: &Turn<'_, '_>) -> Vec<NodeId> {
     let away = |command: &Command| {
         if let Command::Retire(node) | Command::Terminate(node) = command { Some(*node) } else { None }
@@ -62,7 +63,7 @@ pub(super) fn sent_away(turn: &Turn<'_, '_>) -> Vec<NodeId> {
     away
 }
 
-/// Whether this is a master that has no member.
+/// Whether `node` is a control-plane node that has no etcd member.
 pub(super) fn has_left_etcd(node: NodeId, seen: &Reported<'_>) -> bool {
     seen.instance(node).master.is_some_and(|master| seen.members.standing(master).is_none())
 }
@@ -72,13 +73,14 @@ fn is_same_minor(machine: &Instance, seen: &Reported<'_>) -> bool {
     (machine.version.major, machine.version.minor) == (target.major, target.minor)
 }
 
-/// The step after a unit's last transition, of a unit that goes back to work on the same machine.
+/// Returns the index of the step after the last `Step::Transition`, provided that the node is uncordoned later (an
+/// in-place upgrade).
 fn after_transition(steps: &[Step]) -> Option<usize> {
     let last = steps.iter().rposition(|step| matches!(step, Step::Transition(_)))?;
     steps[last..].contains(&Step::Uncordon).then_some(last + 1)
 }
 
-/// How many machines a group has, or has been promised in place of terminated ones, beyond its size.
+/// Returns by how many instances a group exceeds its size, counting replacements that are yet to be launched.
 pub(super) fn surplus(group: Group, seen: &Reported<'_>) -> usize {
     let (pool, size) = match group {
         Group::Workers(pool) => (Some(pool), seen.spec.pools[pool].count),
@@ -88,7 +90,8 @@ pub(super) fn surplus(group: Group, seen: &Reported<'_>) -> usize {
     (group.machines(seen).count() + promised(pool, seen).count()).saturating_sub(size as usize)
 }
 
-/// Terminated machines of a pool, or of the masters, whose successors are not launched yet.
+/// Returns the terminated instances of `pool` (`None` for the control plane) whose replacements have not been launched
+/// yet.
 pub(super) fn promised<'a>(pool: Option<PoolId>, seen: &'a Reported<'_>) -> impl Iterator<Item = NodeId> + 'a {
     let later = move |node: NodeId, slot: u32| {
         seen.census.in_slot(slot).any(|other| other > node && seen.instance(other).pool == pool)
@@ -98,8 +101,8 @@ pub(super) fn promised<'a>(pool: Option<PoolId>, seen: &'a Reported<'_>) -> impl
     gone.filter(move |(node, machine)| !later(*node, machine.slot)).map(|(node, _)| node)
 }
 
-/// Machines of groups that an earlier run launched ahead, and that nobody's place was given to: so many at
-/// the version after as the group has too many, the newest.
+/// Returns the unused surge nodes of an interrupted run: for each group, the newest instances at the target version, up
+/// to the group's surplus.
 pub(super) fn left_over(turn: &Turn<'_, '_>) -> Vec<NodeId> {
     let seen = turn.seen;
     let of_group = |group: Group| {

@@ -1,14 +1,14 @@
-//! Settings that many strategies have, and how plans read them.
+//! Settings shared by many strategies, and helpers that read them.
 
 use super::plan::Window;
 use crate::base::{IntOrPercent, Span};
 use crate::config::{Kind, Setting, Values};
 
-/// A wait of an orchestrator: up to a week.
+/// Setting type for a timeout or delay: zero to one week.
 pub const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(7 * 24 * 60) };
-/// A period: never zero.
+/// Setting type for a polling interval: 100 ms to one week.
 pub const PERIOD: Kind = Kind::Duration { min: Span::millis(100), max: Span::mins(7 * 24 * 60) };
-/// A setting whose value carries its own unit.
+/// Defines a setting whose value needs no separate unit label, such as a duration.
 pub const fn setting(
     key: &'static str,
     kind: Kind,
@@ -19,7 +19,7 @@ pub const fn setting(
     Setting { key, about, kind, default, unit: "", source }
 }
 
-/// A count of something.
+/// Defines an integer setting with an inclusive range and a unit label.
 pub const fn count(
     key: &'static str,
     (min, max): (u64, u64),
@@ -31,30 +31,31 @@ pub const fn count(
     Setting { key, about, kind: Kind::Count { min, max }, default, unit, source }
 }
 
-/// When a window opens, of a tool that has one.
+/// Defines the setting for the start of a tool's daily maintenance window.
 pub const fn window_opens(key: &'static str, source: &'static str) -> Setting {
     let about = "Start of the daily maintenance window, as time after midnight. The simulation starts at midnight.";
     setting(key, Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) }, "\"0s\"", about, source)
 }
 
-/// How long a window stays open, of a tool that has one.
+/// Defines the setting for the length of a tool's daily maintenance window.
 pub const fn window_lasts(key: &'static str, source: &'static str) -> Setting {
     let about = "Length of the daily maintenance window; 0s means no window, so the upgrade can run at any time.";
     setting(key, Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) }, "\"0s\"", about, source)
 }
 
-/// The window of these two settings, if there is one. `finishes`: whether a group that has begun is finished.
+/// Reads a daily maintenance window from the settings named `opens` and `lasts`; `None` if its length is zero.
+/// `finishes` is whether a node group that has started continues after the window closes.
 pub fn daily_window(values: &Values, opens: &str, lasts: &str, finishes: bool) -> Option<Window> {
     let lasts = unless_zero(values, lasts)?;
     Some(Window { opens: values.span(opens), lasts, every: Span::mins(24 * 60), finishes })
 }
 
-/// Whether an amount is none at all.
+/// Whether `amount` is 0 or 0%.
 pub const fn is_zero(amount: IntOrPercent) -> bool {
     matches!(amount, IntOrPercent::Int(0) | IntOrPercent::Percent(0))
 }
 
-/// A duration that means "none" when it is zero.
+/// Reads the duration setting `key`, returning `None` if it is zero.
 pub fn unless_zero(values: &Values, key: &str) -> Option<Span> {
     Some(values.span(key)).filter(|span| !span.is_zero())
 }

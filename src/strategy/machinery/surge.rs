@@ -1,4 +1,4 @@
-//! Machines launched ahead of a group's first unit.
+//! Surge nodes, which are launched before a group's first node is upgraded.
 
 use super::arrival::{Group, Machine, Place};
 use super::condition::{free_slot, launched};
@@ -6,7 +6,7 @@ use super::plan::SurgeBy;
 use crate::strategy::turn::Turn;
 use crate::world::messages::command::Command;
 
-/// How many, of a group of this size, so many of whose machines are to be replaced.
+/// Returns the number of surge nodes for a group of `size` nodes, of which `old` are to be replaced.
 pub(super) fn count(by: SurgeBy, size: usize, old: usize, zones: u32) -> usize {
     match by {
         SurgeBy::Amount(amount) => amount.of(size),
@@ -15,7 +15,7 @@ pub(super) fn count(by: SurgeBy, size: usize, old: usize, zones: u32) -> usize {
     }
 }
 
-/// Orders so many machines, spread over the zones in turn.
+/// Launches `count` surge nodes, round-robin across zones. Does nothing unless `group` is a single node pool.
 pub(super) fn launch(group: Group, count: usize, claimed: &mut Vec<u32>, turn: &mut Turn<'_, '_>) -> Vec<Machine> {
     let Group::Workers(pool) = group else { return Vec::new() };
     let zones = group.zones(turn.seen);

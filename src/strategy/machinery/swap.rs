@@ -1,4 +1,5 @@
-//! A swap of a master's static pods, one after another or all at once, with the local way back.
+//! Upgrades a control-plane node's static pods, one at a time or all at once, and can restore the old manifests on
+//! failure.
 //!
 //! Source: kubeadm `cmd/kubeadm/app/phases/upgrade/staticpods.go`, `upgradeComponent`, `rollbackOldManifests`.
 
@@ -11,20 +12,20 @@ use crate::world::messages::command::Command;
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::reported::Sight;
 
-/// A swap under way.
+/// A static pod upgrade in progress on one control-plane node.
 #[derive(Clone, Debug)]
 pub(super) struct SwapRun {
     master: MasterId,
-    /// Not swapped yet, the next one last.
+    /// Components not yet upgraded, in reverse order.
     ahead: Vec<MasterProcess>,
-    /// Swapped, with the version before.
+    /// Components whose manifests have been replaced, each with its previous version.
     swapped: Vec<(MasterProcess, Version)>,
-    /// When the newest manifest was put in place.
+    /// When the most recent manifest was written.
     since: Time,
 }
 
 impl SwapRun {
-    /// Of what is not at the version after.
+    /// Starts upgrading the components that are not at the target version.
     pub(super) fn begin(swap: &Swap, master: MasterId, turn: &Turn<'_, '_>) -> SwapRun {
         let any = swap.one_process && swap.processes.iter().any(|process| is_old(master, *process, turn));
         let old = |process: &MasterProcess| any || is_old(master, *process, turn);
@@ -32,7 +33,7 @@ impl SwapRun {
         SwapRun { master, ahead, swapped: Vec::new(), since: turn.now() }
     }
 
-    /// Goes as far as it can now; the result once there is one.
+    /// Advances the static pod upgrade as far as possible. Returns the result once it has finished.
     pub(super) fn step(&mut self, swap: &Swap, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
         let now = turn.now();
         loop {
@@ -63,7 +64,7 @@ impl SwapRun {
         Poll { phase: self.since, period: swap.every }
     }
 
-    /// The first swapped pod that the API does not show as Ready at the new version.
+    /// Returns the first replaced static pod that the API server does not report as Ready at the new version.
     fn awaited(&self, turn: &Turn<'_, '_>) -> Option<MasterProcess> {
         let mut swapped = self.swapped.iter().map(|(process, _)| *process);
         let first = self.swapped.first().map(|(process, _)| *process);
@@ -91,7 +92,7 @@ impl SwapRun {
         )
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&self, swap: &Swap, turn: &mut Turn<'_, '_>) {
         let (now, tick) = (turn.now(), self.ticks(swap));
         turn.poll(tick, Sight::ControlPlane);
@@ -108,7 +109,7 @@ impl SwapRun {
     }
 }
 
-/// Whether a manifest differs from the version after; etcd's may not, though Kubernetes' version does.
+/// Whether a static pod needs upgrading. etcd does not if both Kubernetes versions ship the same etcd version.
 fn is_old(master: MasterId, process: MasterProcess, turn: &Turn<'_, '_>) -> bool {
     let (plane, target) = (&turn.seen.spec.control_plane, turn.seen.goal.plane);
     let version = turn.seen.static_pod(master, process).version;

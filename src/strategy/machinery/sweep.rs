@@ -1,4 +1,4 @@
-//! The same order for many nodes, all at once, and their answers.
+//! Sends a batch of node commands at once and collects their responses.
 
 use crate::base::Span;
 use crate::strategy::actor::{NotYet, Poll};
@@ -8,32 +8,32 @@ use crate::world::messages::command::Command;
 use crate::world::messages::reported::Sight;
 use crate::world::store::ApiError;
 
-/// Time until an order that failed is given again, by a tool that does so.
+/// Delay before a failed command is retried, if the tool retries.
 const AGAIN: Span = Span::secs(1);
 
-/// Orders under way.
+/// A batch of commands in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Sweep {
     ahead: Vec<Command>,
     asked: Vec<(u32, Command)>,
     failed: Option<ApiError>,
-    /// Ticks on which what failed is given again.
+    /// When commands were last sent. Retries are aligned to this time.
     since: crate::base::Time,
     started: bool,
 }
 
 impl Sweep {
-    /// Of these orders.
+    /// Creates a batch of the given commands.
     pub(super) fn of(commands: Vec<Command>, turn: &Turn<'_, '_>) -> Sweep {
         Sweep { ahead: commands, asked: Vec::new(), failed: None, since: turn.now(), started: false }
     }
-    /// Of one order for each node.
+    /// Creates a batch with one command for each node.
     pub(super) fn each(nodes: &[NodeId], order: impl Fn(NodeId) -> Command, turn: &Turn<'_, '_>) -> Sweep {
         Sweep::of(nodes.iter().map(|node| order(*node)).collect(), turn)
     }
 
-    /// Goes as far as it can now; `retries`: whether what fails is given again until it is done. A node that is gone
-    /// needs nothing.
+    /// Advances the batch and returns its result once it has finished. If `retries` is true, failed commands are
+    /// retried until they succeed. A node that no longer exists counts as a success.
     pub(super) fn step(&mut self, retries: bool, turn: &mut Turn<'_, '_>) -> Option<Result<(), ApiError>> {
         for (order, command) in std::mem::take(&mut self.asked) {
             match turn.answer(order) {
@@ -48,7 +48,7 @@ impl Sweep {
         if let (Some(error), false) = (self.failed, retries) {
             return Some(Err(error));
         }
-        // While the API is silent nothing is given again.
+        // Do not retry while the API server is unreachable.
         let again = turn.now() > self.since && self.ticks().ticks_at(turn.now()) && turn.seen.api.is_ok();
         let due = !self.started || again;
         if due && !self.ahead.is_empty() {
@@ -64,7 +64,7 @@ impl Sweep {
         Poll { phase: self.since, period: AGAIN }
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&self, turn: &mut Turn<'_, '_>) {
         if !self.ahead.is_empty() {
             turn.blocked(NotYet::ApiSilent);

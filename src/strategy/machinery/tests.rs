@@ -1,5 +1,5 @@
-//! Plans of the machinery on a small stage, where a machine is Ready 70 s after its launch and pods are gone 12 s after
-//! their eviction.
+//! Tests of upgrade plans in the strategy test harness, where a node is Ready 70 s after launch and a pod is gone 12 s
+//! after eviction.
 
 use proptest::prelude::*;
 
@@ -9,13 +9,13 @@ use crate::strategy::catalog::find;
 use crate::strategy::stage::{Stage, secs, spec};
 use crate::world::store::{ApiError, NodeReady};
 
-/// A strategy with its defaults on one master and two workers.
+/// Sets up the named strategy with default settings on one control-plane node and two workers.
 fn stage(name: &str) -> Stage {
     let strategy = find(name).expect("it is listed");
     Stage::new(spec(1, 2), (strategy.build)(&strategy.entry.defaults()))
 }
 
-/// A strategy with these settings, on so many masters and workers.
+/// Sets up the named strategy with the given TOML settings and node counts.
 fn stage_with(name: &str, settings: &str, masters: u32, workers: u32) -> Stage {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let source = sources.add("settings.toml", settings);
@@ -28,7 +28,7 @@ fn stage_with(name: &str, settings: &str, masters: u32, workers: u32) -> Stage {
     Stage::new(spec(masters, workers), (strategy.build)(&values))
 }
 
-/// When the first line came that begins so.
+/// Returns the time of the first log line that starts with `begins`.
 fn first(stage: &Stage, begins: &str) -> Option<Time> {
     stage.log.iter().find(|(_, line)| line.starts_with(begins)).map(|(at, _)| *at)
 }
@@ -51,7 +51,7 @@ fn a_surge_launches_first_and_the_old_machine_goes_only_when_the_new_one_is_read
 #[test]
 fn a_static_pod_that_does_not_come_back_moves_the_manifests_of_its_master_back() {
     let mut stage = stage("kubeadm");
-    // No swapped pod is ever Ready.
+    // No upgraded static pod ever becomes Ready.
     stage.broken_image = true;
     stage.run_until(hours(1));
     let (at, result) = stage.ended.clone().expect("the command fails");
@@ -227,7 +227,7 @@ fn cluster_api_does_not_wait_for_pods_of_a_node_that_is_not_heard_of() {
         let mut stage = stage("cluster-api");
         stage.pod_on("workers-1");
         stage.allow(1);
-        // The kubelet is dead: nobody stops the pod.
+        // The kubelet is down, so the pod never terminates.
         stage.leave = Span::mins(60 * 1000);
         stage.at(secs(400), move |stage| stage.ready(stage.named("workers-1"), ready));
         stage.run_until(hours(3));
@@ -253,7 +253,7 @@ fn an_operator_who_cancels_in_mid_drain_gets_the_old_nodes_back() {
     }
 }
 
-/// Source: kubespray roles/upgrade/pre-upgrade/tasks/main.yml, the rescue of its block "Node draining".
+/// Source: kubespray roles/upgrade/pre-upgrade/tasks/main.yml, the `rescue` section of the "Node draining" block.
 #[test]
 fn kubespray_uncordons_a_node_whose_drain_has_failed_for_good_unless_told_not_to() {
     let uncordons = "upgrade_node_uncordon_after_drain_failure = false";
@@ -293,7 +293,7 @@ fn a_blocked_drain_fails_a_job_at_its_deadline_and_the_node_keeps_its_place() {
     stage.run_until(hours(30));
     let cordons = stage.log.iter().filter(|(_, line)| line.starts_with("order cordon workers")).count();
     assert_eq!((cordons, stage.ended.is_none()), (1, true), "{}", stage.transcript());
-    // The Job has waited for the servers since the plan began.
+    // The Job's deadline counts from the start of the plan, including its wait for the control-plane nodes.
     let took = first(&stage, "remark: failed to drain").expect("the Job fails").since(secs(60));
     assert!((Span::mins(15)..Span::mins(15) + Span::secs(6)).contains(&took), "{took}");
 }
@@ -372,7 +372,7 @@ fn last_nights_window_over_midnight_is_open_until_it_closes() {
     assert_eq!(evening.closed_until(hours(0)), Some(hours(22)));
 }
 
-/// What the surroundings of a plan do, at a moment in milliseconds.
+/// An external event during a test. The first field is its time in milliseconds.
 #[derive(Clone, Copy, Debug)]
 enum Happening {
     Allow(u64, u32),

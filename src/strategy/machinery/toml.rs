@@ -1,5 +1,4 @@
-//! A user's own plan, read from TOML: the same primitives by their names. What cannot be expressed is an error at its
-//! place.
+//! Parses a user-defined upgrade plan from TOML. Invalid input is reported as an error at its location in the file.
 
 use super::condition::Condition;
 use super::parts::{CLIENT_GO_RATE, FORCED, SCRIPT_LOOKS, WATCHES, evicts};
@@ -11,12 +10,13 @@ use crate::strategy::drain::{Attempts, Bypass, DrainSettings, SkipWait};
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
 
-/// Most units, batches or successes that a plan may ask for.
+/// Upper limit on counts in a plan, such as surge nodes per zone or consecutive successes.
 const MANY: u32 = 1_000_000;
-/// Between two tries of what failed, where `on_error` says "retry".
+/// Retry interval when `on_error` is "retry".
 const RETRY: Span = Span::secs(10);
 
-/// The plan of `[[strategy.stage]]`, with these settings of the strategy; `pools` are the groups of workers there are.
+/// Builds a plan from the `[[strategy.stage]]` tables and the strategy's settings. `pools` lists the names of the
+/// scenario's node pools.
 pub fn plan(values: &Values, stages: &Item<'_>, pools: &[&str]) -> Plan {
     if stages.is_given() && stages.items().is_empty() {
         stages.error(code::VALUE, "the upgrade plan needs at least one `[[strategy.stage]]`");
@@ -98,12 +98,12 @@ fn stage(index: usize, mut reader: Reader<'_>, pools: &[&str]) -> Stage {
     stage
 }
 
-/// Why masters cannot have extra machines, and cannot go for good.
+/// Error message for a step or setting that applies only to workers.
 const PLACE_IN_ETCD: &str = "only worker node groups can be surged, shrunk or reimaged: to replace a control-plane \
                              node, use the `terminate` step, preceded by `remove-member` to also remove its etcd \
                              member";
 
-/// Whether a last step is about machines launched ahead.
+/// Whether a finishing step requires surge nodes.
 fn needs_extras(finish: &Finish) -> bool {
     match finish {
         Finish::RemoveExtras(_) | Finish::ShrinkGroup(_) | Finish::RetireOld => true,
@@ -112,7 +112,7 @@ fn needs_extras(finish: &Finish) -> bool {
     }
 }
 
-/// Machines ahead: an amount, or `{ per_zone = 2, least = 1 }`.
+/// Parses a stage's `surge`: a count, a percentage, or `{ per_zone = 2, least = 1 }`.
 fn surge_ahead(item: &Item<'_>) -> Option<Surge> {
     if !item.is_table() {
         let until = Gate::of(vec![Condition::ExtrasReady], WATCHES).provisions();
@@ -126,7 +126,7 @@ fn surge_ahead(item: &Item<'_>) -> Option<Surge> {
     each.map(|each| Surge { by: SurgeBy::PerZone { each, least: Amount::up(least) }, until })
 }
 
-/// A step that machines of these groups can take.
+/// Parses a step and reports an error if it does not apply to the nodes of `groups`.
 fn step_of(item: &Item<'_>, groups: &Groups) -> Option<Step> {
     let step = step(item)?;
     let wrong = match &step {
@@ -143,7 +143,8 @@ fn step_of(item: &Item<'_>, groups: &Groups) -> Option<Step> {
     Some(step)
 }
 
-/// Whether machines come at their group's template, so that it must be set first.
+/// Whether the group's instance template must be updated first: the steps create nodes from it, or change no node at
+/// all.
 fn replaces(steps: &[Step]) -> bool {
     let new_machine =
         |how: &Transition| matches!(how, Transition::Terminate | Transition::Replace | Transition::Reimage);
@@ -212,7 +213,7 @@ fn pace(reader: &mut Reader<'_>) -> Pace {
     }
 }
 
-/// A step: a name, or a table of one whose first key names it.
+/// Parses a step: either a name, or a table with a key that names the step.
 fn step(item: &Item<'_>) -> Option<Step> {
     if item.is_string() {
         let transition = |how| Step::Transition(how);
@@ -300,7 +301,7 @@ fn swap(processes: &Item<'_>, reader: &mut Reader<'_>) -> Swap {
     }
 }
 
-/// A gate's table: `gate = ["node-ready"]` and how it looks.
+/// Parses a health check table: `gate = ["node-ready"]` and its polling settings.
 fn gate(mut reader: Reader<'_>, item: &Item<'_>) -> Gate {
     let known = Condition::ALL.map(|condition| (condition.name(), condition));
     let conditions = list(&reader.required("gate"), |name| name.choice(&known));
@@ -369,7 +370,7 @@ fn on_error(mut reader: Reader<'_>) -> OnError {
     on_error
 }
 
-/// An action with an amount: `{ quarantine = 2 }`, `{ retry = "30s" }`.
+/// Parses an error action with a parameter: `{ quarantine = 2 }` or `{ retry = "30s" }`.
 fn amount(item: &Item<'_>) -> Option<Action> {
     let mut reader = item.table()?;
     let action = match reader.one_of(&["quarantine", "retry"]) {

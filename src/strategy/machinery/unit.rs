@@ -1,4 +1,4 @@
-//! One unit's life: its steps, one after another.
+//! The upgrade of a single node (a "unit"): runs the stage's steps in order.
 
 use super::arrival::{Group, Machine, Place, Standing};
 use super::condition::{Subject, free_slot, launched};
@@ -21,50 +21,51 @@ use crate::world::messages::reported::Sight;
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
-/// Why a unit's life ended before its end.
+/// Why a node's upgrade failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Failure {
     pub(super) class: Class,
     pub(super) text: String,
 }
 
-/// What a unit shares with the others of its group.
+/// State shared by the concurrent node upgrades of one group.
 pub(super) struct Crew<'a> {
     pub(super) group: Group,
     pub(super) stage: &'a Stage,
     pub(super) honors: Honors,
     pub(super) on_error: &'a OnError,
-    /// Places for which machines were ordered.
+    /// Slots for which instances have already been requested.
     pub(super) claimed: &'a mut Vec<u32>,
-    /// Machines launched ahead of the group.
+    /// The group's surge nodes.
     pub(super) extras: &'a [Machine],
-    /// Units for which a machine was launched to take their place.
+    /// Number of node upgrades that have a surge replacement.
     pub(super) surging: usize,
-    /// Size of the group.
+    /// Size of the group when its upgrade started.
     pub(super) size: usize,
-    /// Whether a unit has passed [`Step::QuorumGuard`].
+    /// Whether an unfinished node upgrade has passed [`Step::QuorumGuard`].
     pub(super) taken: bool,
-    /// Machines that an earlier run of the plan launched and did not use.
+    /// Surge nodes that an interrupted run launched but did not use.
     pub(super) left_over: &'a mut Vec<NodeId>,
-    /// Nobody begins a step after this one: some are at it still.
+    /// In lockstep mode, the index of the slowest node's step. No node may start a later step.
     pub(super) held_at: Option<usize>,
 }
 
-/// A unit whose turn it is.
+/// The state machine of one node's upgrade.
 #[derive(Clone, Debug)]
 pub(super) struct UnitRun {
     node: NodeId,
-    /// The machine that it is about now.
+    /// The instance that the steps currently apply to: the original or its replacement.
     machine: Machine,
-    /// The machine launched to take its place.
+    /// The surge instance launched to replace this node.
     successor: Option<Machine>,
-    /// Whether it has passed [`Step::QuorumGuard`].
+    /// Whether this node has passed [`Step::QuorumGuard`].
     alone: bool,
-    /// Its machine was deleted: by the unit itself, or by somebody else, which was told.
+    /// Whether the instance is known to be deleted, either by this upgrade or by an external deletion that was already
+    /// reported.
     gone: bool,
-    /// When its turn began.
+    /// When this node's upgrade started.
     began: Time,
-    /// Which step.
+    /// Index of the current step.
     at: usize,
     doing: Doing,
     phase: Option<StepPhase>,
@@ -79,11 +80,11 @@ enum Doing {
     Swap(SwapRun),
     Gate(GateRun),
     Until(Time),
-    /// It waits for another unit to end.
+    /// Waiting at the quorum guard for another control-plane node to finish.
     Alone,
-    /// It failed, and nothing more happens with it.
+    /// Failed with this message and held indefinitely (`Action::Hold`).
     Held(String),
-    /// The step failed at this moment, and is tried again on a tick from there; `settled`: only once anything changed.
+    /// The step failed at `since` and is retried at interval `every`. If `settled`, a retry waits for a cluster change.
     Again {
         since: Time,
         every: Span,
@@ -93,48 +94,48 @@ enum Doing {
 }
 
 impl UnitRun {
-    /// Of this machine, from its first step on.
+    /// Starts a node's upgrade at the first step.
     pub(super) fn new(node: NodeId, now: Time) -> UnitRun {
         UnitRun::from_step(node, 0, now)
     }
-    /// Of a machine that an earlier run of the plan brought so far.
+    /// Starts a node's upgrade at step `at`, to resume an interrupted run.
     pub(super) fn from_step(node: NodeId, at: usize, began: Time) -> UnitRun {
         let machine = Machine::Here(node);
         let (successor, alone, gone, doing, phase, result) = (None, false, false, Doing::Begin, None, None);
         UnitRun { node, machine, successor, alone, gone, began, at, doing, phase, result }
     }
-    /// When its turn began.
+    /// Returns when this node's upgrade started.
     pub(super) fn began(&self) -> Time {
         self.began
     }
-    /// Which step it is at.
+    /// Returns the index of the current step.
     pub(super) fn at(&self) -> usize {
         self.at
     }
-    /// Whether it has passed [`Step::QuorumGuard`].
+    /// Whether this node has passed [`Step::QuorumGuard`].
     pub(super) fn is_alone(&self) -> bool {
         self.alone
     }
-    /// The machine whose turn it was at first.
+    /// Returns the original node, even if it has since been replaced.
     pub(super) fn node(&self) -> NodeId {
         self.node
     }
-    /// The machines that it is about: its own, and the one launched to take its place.
+    /// Returns the original node and its replacement, if one has been launched. May contain duplicates.
     pub(super) fn nodes(&self, turn: &Turn<'_, '_>) -> impl Iterator<Item = NodeId> {
         let own = [Some(self.machine), self.successor].into_iter().flatten();
         let own: Vec<NodeId> = own.filter_map(|machine| machine.node(turn.seen)).collect();
         std::iter::once(self.node).chain(own)
     }
-    /// Whether a machine was launched to take its place.
+    /// Whether this node has a surge replacement.
     pub(super) fn surges(&self) -> bool {
         self.successor.is_some()
     }
-    /// How it ended, if it has.
+    /// Returns the result once the node's upgrade has finished.
     pub(super) fn result(&self) -> Option<&Result<(), Failure>> {
         self.result.as_ref()
     }
 
-    /// Goes as far as it can now.
+    /// Advances the node's upgrade as far as possible.
     pub(super) fn step(&mut self, steps: &[Step], crew: &mut Crew<'_>, turn: &mut Turn<'_, '_>) {
         while self.result.is_none() {
             if crew.held_at.is_some_and(|at| self.at > at) {
@@ -156,7 +157,8 @@ impl UnitRun {
         }
     }
 
-    /// One move within a step; its result once there is one.
+    /// Advances one step and returns its result once it has finished. An error's flag is true if a retry is pointless
+    /// until the cluster changes.
     fn advance(
         &mut self,
         step: &Step,
@@ -179,7 +181,7 @@ impl UnitRun {
         match &mut self.doing {
             Doing::Begin => None,
             Doing::Asked(order) => match turn.answer(*order)? {
-                // A node that is gone needs nothing.
+                // A request for a node that no longer exists counts as a success.
                 Ok(()) | Err(ApiError::NotFound) => Some(Ok(())),
                 Err(error) => {
                     let text = format!("request for node {} failed: {}", turn.seen.instance(node).label, error.name());
@@ -212,7 +214,7 @@ impl UnitRun {
             }
             Doing::Held(_) => None,
             Doing::Again { since, every, .. } => {
-                // While the API is silent the step would fail again.
+                // Do not retry while the API server is unreachable.
                 let due = now > *since && Poll { phase: *since, period: *every }.ticks_at(now) && turn.seen.api.is_ok();
                 if due {
                     self.doing = Doing::Begin;
@@ -223,7 +225,7 @@ impl UnitRun {
         }
     }
 
-    /// The start of a step; `None` where it is over at once.
+    /// Starts a step. Returns `None` if it completes immediately.
     fn begin(&mut self, step: &Step, crew: &mut Crew<'_>, turn: &mut Turn<'_, '_>) -> Option<Doing> {
         let now = turn.now();
         let current = self.machine.node(turn.seen).unwrap_or(self.node);
@@ -295,13 +297,13 @@ impl UnitRun {
         }
     }
 
-    /// A drain that ends with the time that the unit's whole life may take.
+    /// Caps the drain's timeout at the time left in the node's overall limit.
     fn within_limit(&self, plan: Drain, crew: &Crew<'_>, now: Time) -> Drain {
         let timeout = plan.how.timeout.into_iter().chain(self.time_left(crew, now)).min();
         Drain { how: DrainSettings { timeout, ..plan.how }, ..plan }
     }
 
-    /// A time that is drawn anew for each machine and step.
+    /// Samples a duration between `least` and `most`, independently for each node and step.
     fn between(&self, least: Span, most: Span, turn: &Turn<'_, '_>) -> Span {
         let name = Name::new("delay").with(Name::new(&turn.seen.instance(self.node).label));
         let mut draw = turn.seen.draw(Purpose::Operator, name, self.at as u64);
@@ -313,7 +315,8 @@ impl UnitRun {
         Doing::Asked(turn.give(command))
     }
 
-    /// Orders the machine that will take this one's place; once only, however often the wait for it is tried again.
+    /// Launches this node's replacement, or reuses a leftover surge node. Does nothing if the node already has a
+    /// replacement.
     fn launch(&mut self, crew: &mut Crew<'_>, turn: &mut Turn<'_, '_>) {
         if let (None, Some(node)) = (self.successor, crew.left_over.pop()) {
             self.successor = Some(Machine::Here(node));
@@ -339,7 +342,7 @@ impl UnitRun {
             None => {
                 turn.give(Command::DeregisterNode(node));
             }
-            // The last API server must stay reachable.
+            // Deregister an API server only if there are others: a single one must stay reachable.
             Some(master) if turn.seen.spec.control_plane.replicas > 1 => {
                 turn.give(Command::DeregisterServer(master));
             }
@@ -349,7 +352,7 @@ impl UnitRun {
 
     fn transition(&mut self, how: Transition, node: NodeId, crew: &mut Crew<'_>, turn: &mut Turn<'_, '_>) {
         if how == Transition::Replace && self.successor.is_none() && has_left_etcd(node, turn.seen) {
-            // An earlier run of the plan has launched it.
+            // An interrupted run already launched the replacement.
             self.successor = crew.left_over.pop().map(Machine::Here);
         }
         let (now, seen) = (turn.now(), turn.seen);
@@ -406,7 +409,8 @@ impl UnitRun {
         Subject { group: crew.group, machine, extras: crew.extras }
     }
 
-    /// A gate that waits for a machine tells how far it is.
+    /// Reports the phase for a health check, which follows the instance's boot progress if the check waits for the node
+    /// to be Ready.
     fn tell_standing(&mut self, step: &Step, gate: &Gate, turn: &mut Turn<'_, '_>) {
         if matches!(step, Step::Surge { .. }) {
             return;
@@ -420,7 +424,7 @@ impl UnitRun {
         match crew.on_error.of(failure.class) {
             Action::Retry(every) => {
                 if failure.class != Class::Api {
-                    // The next attempt has a time of its own.
+                    // The retry gets a fresh time limit.
                     self.began = turn.now() + every;
                 }
                 let late = self.successor.filter(|_| failure.class == Class::Provision);
@@ -457,7 +461,8 @@ impl UnitRun {
         self.result = Some(result);
     }
 
-    /// It is left as it stands; a master that was to take its place goes again, or is wanted no longer.
+    /// Abandons the node's upgrade in its current state. A control-plane replacement is removed again, or its pending
+    /// launch is canceled.
     pub(super) fn abandon(&mut self, group: Group, turn: &mut Turn<'_, '_>) {
         self.enter(None, turn);
         let Some(successor) = self.successor.filter(|_| group == Group::Masters) else { return };
@@ -474,12 +479,12 @@ impl UnitRun {
         turn.give(Command::Retire(node));
     }
 
-    /// What is left of the time that its whole life may take.
+    /// Returns the time left in the node's overall limit, if the stage has one.
     fn time_left(&self, crew: &Crew<'_>, now: Time) -> Option<Span> {
         crew.stage.limit.map(|limit| limit.span.saturating_sub(now.since(self.began)))
     }
 
-    /// Whether somebody else has deleted its machine, which nobody was told yet.
+    /// Whether something else has deleted the instance and this has not been reported yet.
     fn lost_its_machine(&self, turn: &Turn<'_, '_>) -> bool {
         let own = match self.machine {
             Machine::Here(node) | Machine::Restarted(node, _) => Some(node),
@@ -515,7 +520,7 @@ impl UnitRun {
         }
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&self, steps: &[Step], crew: &Crew<'_>, turn: &mut Turn<'_, '_>) {
         let (Some(step), None) = (steps.get(self.at), &self.result) else { return };
         match &self.doing {
@@ -553,7 +558,7 @@ impl UnitRun {
                     turn.until(tick.after(turn.now()));
                     turn.blocked(NotYet::Pause);
                 } else {
-                    // Nothing but a change ends this wait: a stall must be able to name it.
+                    // Only a cluster change ends this wait, so report the reason for use in stall diagnostics.
                     turn.blocked(NotYet::Gate(why.clone()));
                 }
             }
@@ -561,11 +566,12 @@ impl UnitRun {
     }
 }
 
-/// How soon a controller looks again whether a leader has handed over. Ours: it reconciles at once.
+/// Polling interval while waiting for an etcd leadership transfer. Estimate: the real controller reconciles
+/// immediately.
 const LEADER_LOOKS: Span = Span::secs(1);
 
-/// Whom a leader hands over to: the newest master of the version after, or on the way back of the one before, whose
-/// member votes and serves. Source: cluster-api controlplane/kubeadm, `selectMemberForEtcdLeadership`.
+/// Picks the next etcd leader: the newest control-plane node at the target version (the old version during a rollback)
+/// whose member is a healthy voter. Source: cluster-api controlplane/kubeadm, `selectMemberForEtcdLeadership`.
 fn next_leader(from: MasterId, turn: &Turn<'_, '_>) -> Option<MasterId> {
     let seen = turn.seen;
     let fit = |master: &MasterId| {

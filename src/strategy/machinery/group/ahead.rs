@@ -1,4 +1,5 @@
-//! What happens to a group before its first unit: marks on the old machines, and machines launched ahead.
+//! Preparation of a node group before its first node is upgraded: tainting or cordoning old nodes, and launching surge
+//! nodes.
 
 use super::{GroupRun, State};
 use crate::strategy::machinery::arrival::Machine;
@@ -13,17 +14,17 @@ use crate::world::messages::command::Command;
 use crate::world::messages::fact::StepPhase;
 
 impl GroupRun {
-    /// Its gate has passed.
+    /// Starts preparing the group once its initial health check has passed.
     pub(super) fn prepare(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
         if stage.marks_first { self.premark(stage, turn) } else { self.surge(stage, turn) }
     }
 
-    /// The old machines are marked.
+    /// Returns the next state after the old nodes have been tainted or cordoned.
     pub(super) fn marked(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
         if stage.marks_first { self.surge(stage, turn) } else { State::Rolling }
     }
 
-    /// The machines ahead are there.
+    /// Returns the next state after the surge nodes are ready.
     fn surged(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> State {
         if stage.marks_first { State::Rolling } else { self.premark(stage, turn) }
     }
@@ -39,7 +40,7 @@ impl GroupRun {
         State::Surge(GateRun::begin(&asked.until, turn.now()))
     }
 
-    /// Waits for the machines ahead, or goes on with what room there is.
+    /// Waits for the surge nodes, or continues with fewer if the cloud provider lacks capacity and the stage allows it.
     pub(super) fn surging(&mut self, mut run: GateRun, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<State> {
         let gate = &stage.surge.as_ref()?.until;
         let next = match self.runs_short(stage, turn) {
@@ -54,7 +55,8 @@ impl GroupRun {
         Some(next.unwrap_or_else(|| self.surged(stage, turn)))
     }
 
-    /// Takes orders back that the cloud has no room for; what is wrong, where the group cannot go on without.
+    /// Cancels the surge launches that the cloud provider refused for lack of capacity. Returns an error message if the
+    /// group cannot continue without them.
     fn runs_short(&mut self, stage: &Stage, turn: &mut Turn<'_, '_>) -> Option<String> {
         let seen = turn.seen;
         let refused = |machine: &Machine| machine.refused(seen).is_some();

@@ -1,4 +1,5 @@
-//! The pace of a group: how many units begin now, which, and what those that have not begun wait for.
+//! Concurrency within a node group: how many node upgrades start now, which nodes go next, and what pending nodes wait
+//! for.
 
 use std::cell::LazyCell;
 
@@ -15,7 +16,7 @@ use crate::world::ids::NodeId;
 use crate::world::messages::reported::Sight;
 
 impl GroupRun {
-    /// How many units begin now.
+    /// Returns how many node upgrades may start now.
     pub(super) fn begins(&self, stage: &Stage, turn: &Turn<'_, '_>) -> usize {
         let under_way = self.running.len();
         if looks_at_budgets(stage).is_some_and(|poll| !poll.ticks_at(turn.now())) {
@@ -48,12 +49,12 @@ impl GroupRun {
         }
     }
 
-    /// Units whose hold of the lock has not expired.
+    /// Counts the node upgrades that hold an unexpired lock.
     fn holders(&self, ttl: Option<Span>, now: Time) -> usize {
         self.running.iter().filter(|unit| ttl.is_none_or(|ttl| now < unit.began() + ttl)).count()
     }
 
-    /// How many machines of the group are not Ready, those left out whose unit is under way.
+    /// Counts the group's nodes that are not Ready, excluding those being upgraded.
     fn unready(&self, turn: &Turn<'_, '_>) -> usize {
         let own: LazyCell<Vec<NodeId>, _> = LazyCell::new(|| {
             let mut own: Vec<NodeId> = self.running.iter().flat_map(|unit| unit.nodes(turn)).collect();
@@ -63,7 +64,8 @@ impl GroupRun {
         unready(self.group, |node| own.binary_search(&node).is_ok(), turn.seen)
     }
 
-    /// Which of the pending comes next: with a lock, one whose agent looks now.
+    /// Returns the index in `pending` of the next node to upgrade. With `Pace::Lock`, that is a node whose agent polls
+    /// now.
     pub(super) fn next_index(&self, stage: &Stage, turn: &Turn<'_, '_>) -> Option<usize> {
         let now = turn.now();
         let admitted = |node: &NodeId| {
@@ -103,7 +105,7 @@ impl GroupRun {
         }
     }
 
-    /// What units that have not begun wait for beside those under way.
+    /// Registers the wake-up conditions of pending nodes, other than the completion of upgrades in progress.
     pub(super) fn arm_pending(&self, stage: &Stage, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         self.arm_skipped(stage, turn);
@@ -158,7 +160,8 @@ impl GroupRun {
     }
 }
 
-/// When a tool looks whether the budgets of a node's pods would let them go, if it does.
+/// Returns the schedule on which the tool checks whether PodDisruptionBudgets allow a node's pods to be evicted, if it
+/// checks at all.
 fn looks_at_budgets(stage: &Stage) -> Option<Poll> {
     match stage.admits {
         Admits::Any => None,
@@ -166,11 +169,11 @@ fn looks_at_budgets(stage: &Stage) -> Option<Poll> {
     }
 }
 
-/// How many machines a budget allows now.
+/// Returns how many nodes the node disruption budget allows to be disrupted at `now`.
 fn allowed(most: Amount, during: Option<(Window, Amount)>, size: usize, now: Time) -> usize {
     let open = during.filter(|(window, _)| window.open_until(now).is_some());
     open.map_or(most.of(size), |(_, limit)| most.of(size).min(limit.of(size)))
 }
 
-/// How often a controller looks whether a machine that braked it is Ready again. Ours: it watches them.
+/// How often a controller rechecks a node that is holding up the upgrade. Estimate: real controllers use a watch.
 const BRAKE_LOOK: Span = Span::secs(1);
