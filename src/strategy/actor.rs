@@ -1,4 +1,5 @@
-//! How an actor is driven: it sees what is reported, answers with orders, and says what it waits for.
+//! The `Actor` interface: an actor reads the reported cluster state, issues commands and returns its wake-up
+//! conditions.
 
 use std::fmt::Debug;
 
@@ -8,10 +9,10 @@ use crate::world::messages::command::{Answer, Command};
 use crate::world::messages::fact::{RolloutStage, StepPhase, Unit};
 use crate::world::messages::reported::Reported;
 
-/// A planner outside the cluster, with plain cloneable state of its own.
+/// An upgrade tool, operator or controller that acts on the cluster from outside. Its state must be cloneable.
 ///
-/// A program can bring its own. This one empties the workers one after another and reboots each; [`Turn`] numbers its
-/// orders and gathers what it waits for, and [`Drain`] drains as kubectl does:
+/// You can implement your own. This example drains and reboots the workers one at a time. [`Turn`] assigns IDs to its
+/// commands and collects its wake-up conditions, and [`Drain`] drains as kubectl does:
 ///
 /// ```
 /// use rollproof::api::{App, Pool};
@@ -69,7 +70,7 @@ use crate::world::messages::reported::Reported;
 /// }
 ///
 /// impl Reboots {
-///     /// Goes on if it can; whether it did.
+///     /// Advances by one step and returns whether it made progress.
 ///     fn step(&mut self, turn: &mut Turn<'_, '_>) -> bool {
 ///         let Some((node, step)) = &mut self.at else { return self.begin_next(turn) };
 ///         let node = *node;
@@ -89,7 +90,7 @@ use crate::world::messages::reported::Reported;
 ///                 self.at = Some((node, Step::Rebooting { since: turn.now() }));
 ///             }
 ///             Step::Rebooting { since } => {
-///                 // A reboot takes longer than the first look; from then on the node's condition tells.
+///                 // The node still looks Ready just after the reboot starts, so delay the first poll.
 ///                 let looks = Poll { phase: *since + Span::mins(3), period: Span::secs(10) };
 ///                 let ready = turn.seen.node(node).is_some_and(|node| node.ready == NodeReady::True);
 ///                 if turn.now() < looks.phase || !looks.ticks_at(turn.now()) || !ready {
@@ -134,21 +135,22 @@ use crate::world::messages::reported::Reported;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// Plans that are made of the primitives of [`machinery`](super::machinery) need no actor of their own:
+/// A plan built from the steps in [`machinery`](super::machinery) needs no custom actor:
 /// [`StrategyEntry`](super::StrategyEntry) has an example.
 ///
 /// [`Turn`]: super::turn::Turn
 /// [`Drain`]: super::drain::Drain
 pub trait Actor: Debug + Send + Sync {
-    /// Looks and acts. Called at the start, whenever a wait of the last call ends, and with each batch of answers.
+    /// Reads the cluster state and issues commands. Called at the start, whenever a wake-up condition from the previous
+    /// call fires, and with each batch of responses.
     fn act(&mut self, seen: &Reported<'_>, answers: &[Answer], orders: &mut Orders) -> Wait;
 
-    /// Requests a second and burst of its API client: client-go's default (`rest/config.go`) unless the tool sets its own.
+    /// Returns the QPS and burst of the actor's API client. Defaults to client-go's values (`rest/config.go`).
     fn api_rate(&self) -> (u32, u32) {
         (5, 10)
     }
 
-    /// A copy with the same state.
+    /// Returns a boxed copy of the actor, including its state.
     fn boxed_clone(&self) -> Box<dyn Actor>;
 }
 
@@ -158,33 +160,33 @@ impl Clone for Box<dyn Actor> {
     }
 }
 
-/// What an actor puts out in one call.
+/// The output of one call to an actor.
 #[derive(Clone, Debug, Default)]
 pub struct Orders {
-    /// Orders with the numbers their answers will bear, in order.
+    /// Commands in the order they were issued, each with the ID that its response will carry.
     pub commands: Vec<(u32, Command)>,
-    /// Phases entered (`true`) and left (`false`), in order.
+    /// Upgrade phases entered (`true`) and left (`false`), in order.
     pub phases: Vec<(Unit, StepPhase, bool)>,
-    /// Stages that an app's rollout has come to, with the percentage of requests that the new version gets.
+    /// Rollout stages that workloads have reached, each with the percentage of requests sent to the new version.
     pub rollouts: Vec<(AppId, RolloutStage, u32)>,
-    /// Why it waits, for reports; the last call's reasons stand.
+    /// Why the actor is waiting, for reports. Replaces the reasons from the previous call.
     pub blocked: Vec<NotYet>,
-    /// Remarks for the timeline, such as an error the tool would print.
+    /// Messages for the timeline, such as an error that the tool would print.
     pub remarks: Vec<String>,
-    /// The plan has ended: completed (`Ok`), or failed with this message.
+    /// Set when the actor has finished: `Ok` on success, or the error message.
     pub ended: Option<Result<(), String>>,
 }
 
 impl Orders {
-    /// Gives an order; its answer will bear `number`.
+    /// Issues a command whose response will carry the ID `number`.
     pub fn give(&mut self, number: u32, command: Command) {
         self.commands.push((number, command));
     }
-    /// A unit enters a phase.
+    /// Records that a node, a node group or the cluster enters an upgrade phase.
     pub fn begin(&mut self, unit: Unit, phase: StepPhase) {
         self.phases.push((unit, phase, true));
     }
-    /// A unit leaves a phase.
+    /// Records that a node, a node group or the cluster leaves an upgrade phase.
     pub fn end(&mut self, unit: Unit, phase: StepPhase) {
         self.phases.push((unit, phase, false));
     }

@@ -1,4 +1,4 @@
-//! Azure Kubernetes Service: rolling upgrades with buffer nodes, and blue-green upgrades, of node pools.
+//! Azure Kubernetes Service node pool upgrades: rolling (with buffer nodes) and blue-green.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{WATCHES, blue_green, drain_within, managed_control_plane, node_ready};
@@ -9,7 +9,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 use crate::world::messages::fact::StepPhase;
 
-/// Rolling, the default.
+/// The `aks-rolling` strategy: AKS's default node pool upgrade.
 pub static AKS_ROLLING: StrategyEntry = StrategyEntry {
     entry: &ROLLING,
     build: |values| Box::new(Run::new(rolling(values))),
@@ -17,7 +17,7 @@ pub static AKS_ROLLING: StrategyEntry = StrategyEntry {
     hides_etcd: true,
 };
 
-/// Blue-green, a preview.
+/// The `aks-blue-green` strategy, a preview feature of AKS.
 pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
     entry: &BLUE_GREEN,
     build: |values| Box::new(Run::new(second_pool(values))),
@@ -64,16 +64,16 @@ const ROLLING_SOURCES: &[&str] = &[
     "Azure/AKS issues 4818 (no capacity for surge nodes), 5340 (cluster autoscaler during an upgrade)",
     UNSATISFIABLE,
 ];
-/// What refuses an upgrade before it begins.
+/// Citation for the PodDisruptionBudget check that rejects an upgrade before it starts.
 const UNSATISFIABLE: &str = "AKS troubleshooting, \"UnsatisfiablePDB\"";
-/// Nodes of this version and later are upgraded with a single buffer node where there is no room for more. Source: AKS
+/// From this version on, AKS falls back to a single buffer node if it lacks capacity for more. Source: AKS
 /// documentation, upgrade-aks-node-pools-rolling, "Customize node surge".
 const ONE_WILL_DO: Version = Version::new(1, 35, 0);
 const DOC: &str = "AKS documentation, upgrade-aks-node-pools-rolling";
 const PREVIEW: &str = "AKS documentation, blue-green-node-pool-upgrade";
 
 static ROLLING_SETTINGS: [Setting; 9] = ROLLING_OWN;
-/// What a rolling upgrade can be told, whoever asks for it.
+/// Settings of a rolling upgrade, shared with `aks-auto-upgrade`.
 pub(super) const ROLLING_OWN: [Setting; 9] = [
     START,
     setting(
@@ -186,7 +186,7 @@ static BLUE_GREEN_SETTINGS: [Setting; 7] = [
     ),
 ];
 
-/// A rolling upgrade; its last stage are the node pools.
+/// Builds the plan for a rolling upgrade. Its last stage upgrades the node pools.
 pub(super) fn rolling(values: &Values) -> Plan {
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let buffers = !is_zero(surge);
@@ -224,7 +224,7 @@ pub(super) fn rolling(values: &Values) -> Plan {
     Plan::of(values.span("start"), upgrade(asks, pools.at_once(most)))
 }
 
-/// What every upgrade of a cluster goes through; `asks`: whether a budget may refuse it.
+/// Returns the stages of an AKS upgrade: the PodDisruptionBudget check (if `asks`), the control plane, then `pools`.
 fn upgrade(asks: bool, pools: Stage) -> Vec<Stage> {
     let check = Gate::of(vec![Condition::BudgetsPermit], WATCHES);
     let validation = Stage {

@@ -1,4 +1,4 @@
-//! Azure Kubernetes Service: upgrades that a channel asks for, in planned maintenance.
+//! Azure Kubernetes Service upgrades triggered by an auto-upgrade channel during planned maintenance.
 
 use super::aks::{ROLLING_OWN, rolling};
 use super::entry::{StrategyEntry, Target};
@@ -6,7 +6,7 @@ use super::machinery::*;
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
 
-/// Auto-upgrade channels.
+/// The `aks-auto-upgrade` strategy.
 pub static AKS_AUTO_UPGRADE: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),

@@ -29,7 +29,7 @@ pub(super) enum Honors {
 /// An annotation that is in effect.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Protection {
-    /// [`Time::NEVER`] if it does not expire.
+    /// When the protection expires; [`Time::NEVER`] if it does not.
     pub(super) until: Time,
     subject: Subject,
 }
@@ -42,7 +42,7 @@ enum Subject {
 }
 
 impl Honors {
-    /// Why the tool does not start to replace this node now.
+    /// Returns the annotation, if any, that keeps the tool from starting to replace `node` now.
     pub(super) fn skips(self, node: NodeId, seen: &Reported<'_>) -> Option<Protection> {
         let mut pods = seen.pods_on(node).iter();
         match self {
@@ -53,7 +53,7 @@ impl Honors {
         }
     }
 
-    /// Why the tool's drain does not evict this pod now.
+    /// Returns the annotation, if any, that keeps the tool's drain from evicting `pod` now.
     pub(super) fn spares(self, pod: PodId, seen: &Reported<'_>) -> Option<Protection> {
         match self {
             Honors::Nothing | Honors::Autopilot => None,
@@ -63,7 +63,7 @@ impl Honors {
 }
 
 impl Protection {
-    /// The reason for a report.
+    /// Describes the annotation as a reason for waiting, for reports.
     pub(super) fn reason(self, seen: &Reported<'_>) -> NotYet {
         let label = |pod: PodId| seen.store().pod_label(pod, seen.spec);
         NotYet::Annotation(match self.subject {

@@ -1,4 +1,5 @@
-//! What not to do, so that its price can be shown: upgrades without drains, all at once, past budgets.
+//! Deliberately unsafe strategies that show the cost of skipping drains, replacing many nodes at once or bypassing
+//! PodDisruptionBudgets.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{SCRIPT_LOOKS, drain_within, node_ready, replaced, replaced_masters};
@@ -10,13 +11,13 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 use crate::world::messages::disturbance::MasterProcess;
 
-/// Every node upgraded where it stands, with its pods on it.
+/// The `in-place-no-drain` strategy: upgrades every node in place without draining it.
 pub static IN_PLACE_NO_DRAIN: StrategyEntry = entry(&IN_PLACE, |values| Box::new(Run::new(in_place(values))));
-/// Every node of a group terminated at once.
+/// The `big-bang` strategy: terminates all nodes of a group at once.
 pub static BIG_BANG: StrategyEntry = entry(&BANG, |values| Box::new(Run::new(big_bang(values))));
-/// Masters two or three at a time.
+/// The `masters-parallel` strategy: replaces several control-plane nodes at a time.
 pub static MASTERS_PARALLEL: StrategyEntry = entry(&PARALLEL, |values| Box::new(Run::new(masters_parallel(values))));
-/// Drains that delete.
+/// The `delete-drain` strategy: drains nodes by deleting pods instead of evicting them.
 pub static DELETE_DRAIN: StrategyEntry = entry(&DELETE, |values| Box::new(Run::new(delete_drain(values))));
 
 const fn entry(entry: &'static Entry, build: fn(&Values) -> Box<dyn super::Actor>) -> StrategyEntry {

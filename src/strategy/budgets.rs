@@ -1,4 +1,4 @@
-//! What budgets would say of a node's pods: tools that ask before they touch a node.
+//! PodDisruptionBudget (PDB) checks that some tools run before they disrupt a node.
 
 use super::actor::NotYet;
 use crate::base::{Id, IntOrPercent};
@@ -6,9 +6,9 @@ use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::reported::Reported;
 use crate::world::spec::{BudgetRule, Spec, UnhealthyEviction};
 
-/// The first of a node's pods that a budget would not let go now, as `status.disruptionsAllowed` says. Each pod is
-/// asked for alone, as the tools do it: two of one app may not be able to go together. DaemonSets' pods, and those that
-/// have ended or are leaving, are not asked for.
+/// Returns the first pod on `node` whose eviction a PDB would block now, based on `status.disruptionsAllowed`. As in
+/// the real tools, each pod is checked on its own, although two pods of one workload may not be evictable together.
+/// DaemonSet pods and finished or terminating pods are skipped.
 ///
 /// Sources: karpenter `pkg/utils/pdb/pdb.go`, `isEvictable`; autoscaler `simulator/drainability/rules/pdb/rule.go`.
 pub(super) fn keeper(node: NodeId, seen: &Reported<'_>) -> Option<NotYet> {
@@ -31,7 +31,7 @@ fn keeps(pod: PodId, seen: &Reported<'_>) -> Option<NotYet> {
     }
 }
 
-/// A budget whose own words allow nothing, ever: `maxUnavailable` of zero.
+/// Returns an error message for the first PDB that can never allow an eviction because its `maxUnavailable` is zero.
 pub(crate) fn never_allows(spec: &Spec) -> Option<String> {
     let nothing =
         |rule: BudgetRule| matches!(rule, BudgetRule::MaxUnavailable(IntOrPercent::Int(0) | IntOrPercent::Percent(0)));

@@ -1,4 +1,4 @@
-//! All strategies, one line each.
+//! The catalog of built-in upgrade strategies.
 
 pub use super::entry::{StrategyEntry, Target};
 use super::{
@@ -9,7 +9,7 @@ use super::{
 };
 use crate::config::nearest;
 
-/// All strategies, in the order of the manual.
+/// All built-in strategies, in the order in which the manual lists them.
 pub static CATALOG: &[&StrategyEntry] = &[
     &kops::KOPS,
     &kops::KOPS_1_30,
@@ -53,7 +53,7 @@ pub static CATALOG: &[&StrategyEntry] = &[
     &baselines::DELETE_DRAIN,
 ];
 
-/// Those that leave every machine where it is, with what is on its disk.
+/// The strategies that upgrade nodes in place and preserve their disks.
 static IN_PLACE: &[&StrategyEntry] = &[
     &by_hand::BY_HAND,
     &kubectl_drain::KUBECTL_DRAIN,
@@ -73,27 +73,28 @@ static IN_PLACE: &[&StrategyEntry] = &[
 ];
 
 impl StrategyEntry {
-    /// Whether it replaces machines or wipes their disks. Of a plan of one's own that is not known before it runs.
+    /// Whether the strategy replaces nodes or wipes their disks. False for custom strategies and plans, whose behavior
+    /// is not known in advance.
     pub fn replaces_machines(&self) -> bool {
         let among = |all: &[&StrategyEntry]| all.iter().any(|other| std::ptr::eq(*other, self));
         among(CATALOG) && !among(IN_PLACE) && !std::ptr::eq(self, &own_plan::PLAN)
     }
 }
 
-/// No strategy has this name.
+/// The error returned when no strategy has the requested name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown strategy `{name}`")]
 pub struct UnknownStrategy {
-    /// The name that was asked for.
+    /// The requested name.
     pub name: String,
-    /// The name that was probably meant.
+    /// The most similar known name, if one is close.
     pub nearest: Option<&'static str>,
 }
 
-/// The strategy of this name.
+/// Looks up a built-in strategy by name.
 ///
 /// # Errors
-/// With a suggestion, when there is none.
+/// Fails if no strategy has this name. The error suggests a similar name if there is one.
 pub fn find(name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
     let known = CATALOG.iter().find(|strategy| strategy.entry.name == name);
     known.copied().ok_or_else(|| UnknownStrategy {

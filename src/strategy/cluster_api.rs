@@ -1,4 +1,4 @@
-//! Cluster API: KubeadmControlPlane, then MachineDeployments.
+//! Cluster API upgrades: the KubeadmControlPlane first, then the MachineDeployments.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{WATCHES, node_ready, surge_and, surge_first};
@@ -8,7 +8,7 @@ use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::{DrainSettings, SkipWait};
 
-/// Cluster API.
+/// The `cluster-api` strategy.
 pub static CLUSTER_API: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -16,17 +16,20 @@ pub static CLUSTER_API: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// Between two passes of a drain. Source: cluster-api core/reconcilers/machine/machine_controller.go, drainRetryInterval.
+/// Interval between drain retries. Source: cluster-api core/reconcilers/machine/machine_controller.go,
+/// drainRetryInterval.
 const DRAIN_PASS: Span = Span::secs(20);
-/// On a node that is not heard of, pods deleted so long ago are gone for the drain. Source: cluster-api
+/// On an unreachable node, the drain stops waiting for a pod this long after its deletion. Source: cluster-api
 /// core/reconcilers/machine/machine_controller.go, drainNode.
 const UNREACHABLE: Span = Span::secs(1);
-/// Between two preflight checks. Source: cluster-api controlplane/kubeadm, preflightFailedRequeueAfter.
+/// Interval between preflight checks. Source: cluster-api controlplane/kubeadm, preflightFailedRequeueAfter.
 const PREFLIGHT: Span = Span::secs(15);
-/// Retry of a reconcile that failed. Ours: controller-runtime's exponential back-off at about its middle.
+/// Delay before a failed reconcile is retried. Estimate: roughly the middle of controller-runtime's exponential
+/// backoff.
 const RECONCILE: Span = Span::secs(10);
 
-/// Retry of a member's removal that is not safe yet. Source: cluster-api controlplane/kubeadm, deleteRequeueAfter.
+/// Retry interval while removing an etcd member is unsafe. Source: cluster-api controlplane/kubeadm,
+/// deleteRequeueAfter.
 const REMOVAL: Span = Span::secs(30);
 
 static ENTRY: Entry = Entry {
@@ -109,7 +112,7 @@ pub(super) fn plan(values: &Values) -> Plan {
     let masters = masters(values.count("control_plane_max_surge"), &preflight, &drain);
     let (surge, unavailable) = (values.int_or_percent("max_surge"), values.int_or_percent("max_unavailable"));
     let min_ready = values.span("min_ready_seconds");
-    // Ready now, and still so that much later.
+    // Approximate minReadySeconds with two successful checks that are `min_ready` apart.
     let times = if min_ready.is_zero() { 1 } else { 2 };
     let ready = Gate { times, again: min_ready, ..node_ready(WATCHES) };
     let workers = vec![
@@ -131,7 +134,8 @@ pub(super) fn plan(values: &Values) -> Plan {
     Plan::of(values.span("start"), vec![masters, workers])
 }
 
-/// One master's life: the new one joins before it, or after it.
+/// Returns the steps that replace one control-plane node. The new node joins before the old one leaves, or afterwards
+/// if `surge` is 0.
 fn masters(surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
     let joins = Step::Surge { most: Amount::count(1), until: node_ready(WATCHES) };
     let others = Gate::of(vec![Condition::OtherMasters], PREFLIGHT);
@@ -152,7 +156,8 @@ fn masters(surge: u64, preflight: &Gate, drain: &Step) -> Vec<Step> {
     [checked(), ahead, leaves, behind, checked()].concat()
 }
 
-/// What the tool's webhook would refuse.
+/// Returns an error message if Cluster API's webhook would reject these settings for a cluster with `masters`
+/// control-plane nodes.
 pub fn refused(values: &Values, masters: u32) -> Option<String> {
     let scales_in = values.count("control_plane_max_surge") == 0;
     (scales_in && masters < SCALE_IN_MASTERS).then(|| {
@@ -163,7 +168,8 @@ pub fn refused(values: &Values, masters: u32) -> Option<String> {
     })
 }
 
-/// Masters that a roll without a surge needs. Source: cluster-api controlplane/kubeadm webhook, validateRolloutStrategy.
+/// Minimum number of control-plane nodes for a rollout with maxSurge 0. Source: cluster-api controlplane/kubeadm
+/// webhook, validateRolloutStrategy.
 const SCALE_IN_MASTERS: u32 = 3;
 
 #[cfg(test)]
@@ -171,7 +177,7 @@ mod tests {
     use super::*;
     use crate::strategy::stage::{Stage, secs, spec};
 
-    /// When the first order that begins so was given.
+    /// Returns the index of the first log line that starts with `order`.
     fn first(stage: &Stage, order: &str) -> usize {
         let begins = |(_, line): &(crate::base::Time, String)| line.starts_with(order);
         stage.log.iter().position(begins).unwrap_or_else(|| panic!("no {order}:\n{}", stage.transcript()))

@@ -1,4 +1,4 @@
-//! Amazon EKS Auto Mode: Karpenter's drift, as Amazon runs it, once the control plane has its new version.
+//! Amazon EKS Auto Mode: a control-plane upgrade followed by AWS-managed Karpenter drift.
 
 use super::eks_managed::{CONTROL_PLANE_TIMEOUT, NEXT_UPDATE};
 use super::entry::{StrategyEntry, Target};
@@ -9,7 +9,7 @@ use super::start::START;
 use crate::base::Span;
 use crate::config::{Entry, Setting, Values};
 
-/// EKS Auto Mode.
+/// The `eks-auto` strategy.
 pub static EKS_AUTO: StrategyEntry =
     StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
 

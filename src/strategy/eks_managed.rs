@@ -1,4 +1,4 @@
-//! Amazon EKS: updates of managed node groups, surge first or terminate first.
+//! Amazon EKS managed node group updates, which either add nodes first or terminate nodes first.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{FORCED, WATCHES, node_ready, reverting_control_plane};
@@ -9,7 +9,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 use crate::world::messages::fact::StepPhase;
 
-/// `updateStrategy: DEFAULT`.
+/// The `eks-managed` strategy: managed node groups with `updateStrategy: DEFAULT`.
 pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
     entry: &DEFAULT,
     build: |values| Box::new(Run::new(plan(values, true))),
@@ -17,7 +17,7 @@ pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
     hides_etcd: true,
 };
 
-/// `updateStrategy: MINIMAL`.
+/// The `eks-managed-minimal` strategy: managed node groups with `updateStrategy: MINIMAL`.
 pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
     entry: &MINIMAL,
     build: |values| Box::new(Run::new(plan(values, false))),
@@ -25,8 +25,8 @@ pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
     hides_etcd: true,
 };
 
-/// From the end of the control plane's update until that of its nodes begins, which somebody has to ask for once the
-/// first is reported. Ours.
+/// Delay between the end of the control-plane update and the start of the node update, which must be requested
+/// separately. Estimate.
 pub(super) const NEXT_UPDATE: Span = Span::mins(1);
 
 static DEFAULT: Entry = Entry {

@@ -1,4 +1,4 @@
-//! eksctl: a new node group for each old one, which is drained and deleted.
+//! eksctl upgrades: create a new node group for each old one, then drain and delete the old one.
 
 use super::eks_managed::CONTROL_PLANE_TIMEOUT;
 use super::entry::{StrategyEntry, Target};
@@ -9,7 +9,7 @@ use crate::base::{IntOrPercent, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 
-/// eksctl.
+/// The `eksctl` strategy.
 pub static EKSCTL: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -32,7 +32,8 @@ static ENTRY: Entry = Entry {
 
 const DRAIN: &str = "eksctl-io/eksctl pkg/drain/nodegroup.go";
 const FLAGS: &str = "eksctl-io/eksctl pkg/ctl/delete/nodegroup.go";
-/// Between two evictions of a pod that its budget keeps. Source: the same file, --pod-eviction-wait-period.
+/// Interval between retries of a blocked eviction. Source: eksctl-io/eksctl pkg/ctl/delete/nodegroup.go,
+/// --pod-eviction-wait-period.
 const EVICTION_RETRY: Span = Span::secs(10);
 
 static SETTINGS: [Setting; 6] = [

@@ -1,11 +1,11 @@
-//! What a strategy is: its record.
+//! The catalog entry that defines an upgrade strategy.
 
 use super::actor::Actor;
 use crate::config::{Entry, Values};
 
-/// A strategy that scenarios can name.
+/// An upgrade strategy that a scenario can select by name.
 ///
-/// A program can add its own to a scenario. Most tools are a plan of the primitives of
+/// You can add your own strategy to a scenario. Most upgrade tools can be described as a plan built from the steps in
 /// [`machinery`](super::machinery):
 ///
 /// ```
@@ -60,23 +60,23 @@ use crate::config::{Entry, Values};
 /// ```
 #[derive(Debug)]
 pub struct StrategyEntry {
-    /// Its name, description and settings.
+    /// The strategy's name, description and settings.
     pub entry: &'static Entry,
-    /// The actor with these settings, before its first call.
+    /// Builds the strategy's actor from the values of its settings.
     pub build: fn(&Values) -> Box<dyn Actor>,
-    /// What it does with the version after.
+    /// How the strategy uses the scenario's target version.
     pub target: Target,
-    /// Whether its control plane is somebody else's, so that nobody here can observe etcd.
+    /// Whether the control plane is managed externally, so that etcd cannot be observed.
     pub hides_etcd: bool,
 }
 
-/// What a strategy does with the version that the cluster is to have after it.
+/// How a strategy uses the scenario's target Kubernetes version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// Brings the cluster there; where it is there already, nothing is left to do.
+    /// Upgrades the cluster to the target version, and has nothing to do if the cluster is already there.
     Needed,
-    /// Brings the cluster there on the way; what it does it does without a new version, too.
+    /// Upgrades the cluster to the target version, but is also useful when the version does not change.
     Welcome,
-    /// Upgrades nothing.
+    /// Does not change the Kubernetes version.
     Ignored,
 }

@@ -8,7 +8,7 @@ use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::{Bypass, DrainSettings};
 
-/// machine-controller-manager.
+/// The `gardener-mcm` strategy.
 pub static GARDENER_MCM: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -16,15 +16,16 @@ pub static GARDENER_MCM: StrategyEntry = StrategyEntry {
     hides_etcd: true,
 };
 
-/// Between two evictions of one pod. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
+/// Interval between retries of a blocked eviction. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
 const EVICTION_RETRY: Span = Span::secs(20);
-/// How long a forced drain may take. Source: the same file.
+/// Timeout of a forced drain. Source: machine-controller-manager pkg/util/provider/drain/drain.go.
 const FORCED: Span = Span::mins(1);
-/// Retry of a failed reconcile. Source: machine-controller-manager pkg/util/provider/machineutils, ShortRetry.
+/// Delay before a failed reconcile is retried. Source: machine-controller-manager pkg/util/provider/machineutils,
+/// ShortRetry.
 const SHORT_RETRY: Span = Span::secs(5);
 
-/// Within this each node's agent takes up a new configuration, at a moment of its own. Source: gardener/gardener
-/// pkg/apis/config/resourcemanager/v1alpha1/defaults.go, NodeAgentReconciliationDelay: MaxDelay.
+/// Maximum delay before a node's agent applies a new configuration; each node has a different delay. Source:
+/// gardener/gardener pkg/apis/config/resourcemanager/v1alpha1/defaults.go, NodeAgentReconciliationDelay: MaxDelay.
 const AGENT_DELAY: Span = Span::mins(5);
 
 static ENTRY: Entry = Entry {
@@ -102,7 +103,7 @@ pub(super) fn plan(values: &Values) -> Plan {
         retry: EVICTION_RETRY,
         timeout: Some(values.span("machine_drain_timeout")),
         bypass: Some(Bypass::After(EVICTION_RETRY * values.count("max_evict_retries"))),
-        // `deletePod`: gracePeriodSeconds = 0.
+        // machine-controller-manager's `deletePod` sets gracePeriodSeconds = 0.
         forced_grace: Some(Span::ZERO),
         ..DrainSettings::new()
     };

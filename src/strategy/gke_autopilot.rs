@@ -1,4 +1,4 @@
-//! Google Kubernetes Engine in Autopilot mode: surge upgrades that nobody configures.
+//! Google Kubernetes Engine in Autopilot mode: surge upgrades whose settings GKE chooses.
 
 use super::annotations::Honors;
 use super::entry::{StrategyEntry, Target};
@@ -10,7 +10,7 @@ use crate::base::{IntOrPercent, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 
-/// GKE Autopilot.
+/// The `gke-autopilot` strategy.
 pub static GKE_AUTOPILOT: StrategyEntry =
     StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
 
@@ -29,9 +29,9 @@ static ENTRY: Entry = Entry {
 };
 
 const DOC: &str = "GKE documentation, \"Autopilot cluster upgrades\"";
-/// Longest grace period of a pod. Source: the same.
+/// Maximum termination grace period during an upgrade. Source: GKE documentation, "Autopilot cluster upgrades".
 const GRACE: Span = Span::mins(10);
-/// That of a pod on a Spot node. Source: the same.
+/// Maximum termination grace period on a Spot node. Source: GKE documentation, "Autopilot cluster upgrades".
 const SPOT_GRACE: Span = Span::secs(25);
 
 static SETTINGS: [Setting; 6] = [

@@ -9,7 +9,7 @@ use crate::base::IntOrPercent;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 
-/// Blue-green upgrades.
+/// The `gke-blue-green` strategy.
 pub static GKE_BLUE_GREEN: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -105,7 +105,7 @@ pub(super) fn plan(values: &Values) -> Plan {
     let finish = Finish::Soak { span: soak, rollback_after: unless_zero(values, "rollback_after") };
     let batch = values.int_or_percent("batch");
     let drain = drain_then_force(values.span("drain_limit"));
-    // Without batches blue nodes soak with their pods on them, and are deleted with them.
+    // A batch size of 0 skips the drain: the blue nodes keep their pods during the soak and are deleted with them.
     let (size, steps) = if is_zero(batch) {
         (Amount::count(u32::MAX), Vec::new())
     } else {

@@ -7,7 +7,7 @@ use super::start::START;
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
 
-/// Surge upgrades.
+/// The `gke-surge` strategy.
 pub static GKE_SURGE: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -37,18 +37,18 @@ static ENTRY: Entry = Entry {
 
 const DOC: &str = "GKE REST reference, UpgradeSettings";
 
-/// What takes a node that is about to be drained out of load balancers whose backends are network endpoint groups;
-/// older ones, of instance groups, keep it.
+/// Citation for the label that removes a draining node from load balancers backed by network endpoint groups. Older
+/// load balancers, backed by instance groups, keep the node.
 pub(super) const LEAVES: &str =
     "kubernetes/ingress-gce pull 1615: load balancers exclude nodes labelled operation.gke.io/type=drain";
 
-/// Where maintenance windows are documented.
+/// Citation for GKE maintenance windows.
 pub(super) const WINDOW: &str = "GKE documentation, \"Maintenance windows and exclusions\"";
 
-/// From a failure until the next try. Estimate: GKE documents none.
+/// Delay before a failed operation is retried. Estimate: GKE does not document it.
 const RETRY: Span = Span::secs(10);
 
-/// `drain_limit` of all of GKE's upgrades.
+/// The `drain_limit` setting, shared by all GKE strategies.
 pub(super) const DRAIN_LIMIT: Setting = setting(
     "drain_limit",
     SPAN,
@@ -87,7 +87,7 @@ static SETTINGS: [Setting; 7] = [
     ),
 ];
 
-/// GKE tries a drain and the API again until its limit, and stops at anything else.
+/// Returns GKE's error policy: retry failed drains and API requests, and stop on any other error.
 pub(super) fn on_error() -> OnError {
     let again = Action::Retry(RETRY);
     OnError { api: again, drain: again, ..OnError::all(Action::StopRun) }

@@ -1,8 +1,9 @@
-//! Several minors, one after another: any strategy, once for each version on the way.
+//! Upgrades across several minor versions by running a strategy once for each version on the way (a "hop").
 //!
-//! The control plane walks every minor, since no API server may skip one; workers walk along, or jump over as many as
-//! the version skew policy lets kubelets be behind. Source: Kubernetes documentation, "Version Skew Policy"; cluster-api
-//! exp/topology/desiredstate (workers forced along when they would fall too far behind).
+//! The control plane passes through every minor version, because the API server must not skip one. Workers either
+//! follow each step or skip as many versions as the version skew policy lets kubelets lag. Source: Kubernetes
+//! documentation, "Version Skew Policy"; cluster-api exp/topology/desiredstate (workers are upgraded when they would
+//! otherwise fall too far behind).
 
 use super::actor::{Actor, Orders, Wait};
 use super::plan_check::{Refusal, plan_check};
@@ -11,8 +12,8 @@ use crate::world::behaviour::Behaviour;
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::{Goal, Reported};
 
-/// The last patch of each minor that has seen its last: where a walk stops on the way unless it is told otherwise.
-/// Source: kubernetes.io/releases/patch-releases, non-active branch history.
+/// The final patch release of each end-of-life minor version, as `(minor, patch)`. These are the default intermediate
+/// versions. Source: kubernetes.io/releases/patch-releases, non-active branch history.
 const LAST_PATCHES: [(u16, u16); 19] = [
     (12, 10),
     (13, 12),
@@ -35,24 +36,25 @@ const LAST_PATCHES: [(u16, u16); 19] = [
     (30, 14),
 ];
 
-/// `"each-minor"`: the versions on the way and the one after.
+/// Returns the upgrade path for `hops = "each-minor"`: one version for each intermediate minor version, then `to`.
 pub fn each_minor(from: Version, to: Version) -> Vec<Version> {
     let last = |minor: u16| LAST_PATCHES.iter().find(|(known, _)| *known == minor).map_or(0, |(_, patch)| *patch);
     let between = (from.minor + 1..to.minor).map(|minor| Version::new(to.major, minor, last(minor)));
     between.chain([to]).collect()
 }
 
-/// Whether a control plane may walk these versions, the last of which is the version after.
+/// Checks that the control plane may be upgraded from `from` through each of `hops`, the last of which is the target
+/// version.
 ///
 /// # Errors
-/// With the first step that may not be taken.
+/// Returns the reason for the first step that is not allowed.
 pub fn walk_check(from: Version, hops: &[Version]) -> Result<(), Refusal> {
     let starts = [from].into_iter().chain(hops.iter().copied());
     starts.zip(hops).try_for_each(|(from, to)| plan_check(from, *to))
 }
 
-/// Where each hop brings the control plane and the workers. `jump`: workers stay until the next hop would leave their
-/// kubelets too far behind, and go to the hop's version then.
+/// Returns the control-plane and worker versions to reach at each upgrade step. With `jump`, workers stay at their
+/// version until the following step would violate the kubelet skew limit, and then catch up with the control plane.
 pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<Goal> {
     let (mut nodes, mut before) = (from, from);
     let mut goals = Vec::new();
@@ -68,24 +70,24 @@ pub fn goals(from: Version, hops: &[Version], jump: bool) -> Vec<Goal> {
     goals
 }
 
-/// A strategy that is run once for each hop.
+/// An actor that runs a strategy once for each step of a multi-version upgrade.
 #[derive(Clone, Debug)]
 pub struct Hops {
     goals: Vec<Goal>,
-    /// The index of the hop.
+    /// Index of the current upgrade step in `goals`.
     at: usize,
-    /// The strategy before its first call.
+    /// The strategy in its initial state, cloned for each upgrade step.
     fresh: Box<dyn Actor>,
-    /// The strategy at this hop.
+    /// The strategy instance that runs the current upgrade step.
     actor: Box<dyn Actor>,
-    /// Numbers of orders below this were given at earlier hops.
+    /// Offset added to the current step's command IDs. Lower IDs belong to earlier steps.
     base: u32,
-    /// The first number that no order has.
+    /// The lowest command ID above all those used so far.
     next: u32,
 }
 
 impl Hops {
-    /// This strategy, for each of these goals.
+    /// Wraps `actor` so that it runs once for each of `goals`.
     pub fn new(actor: Box<dyn Actor>, goals: Vec<Goal>) -> Hops {
         Hops { goals, at: 0, fresh: actor.clone(), actor, base: 0, next: 0 }
     }
@@ -152,7 +154,8 @@ mod tests {
         assert_eq!(each_minor(version("1.14.10"), version("1.15.7")), [version("1.15.7")]);
     }
 
-    // Kubernetes documentation, "Version Skew Policy": n-2, and n-3 from kubelet 1.25 on.
+    // Kubernetes documentation, "Version Skew Policy": kubelets may lag by two minor versions, or three from kubelet
+    // 1.25 on.
     #[test]
     fn jumping_workers_are_taken_along_when_the_next_hop_would_leave_them_too_far_behind() {
         assert_eq!(nodes("1.14.10", "1.17.4", false), ["1.15.12", "1.16.15", "1.17.4"]);

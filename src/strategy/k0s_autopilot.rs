@@ -1,4 +1,4 @@
-//! k0s autopilot: a plan that updates the k0s binary of controllers, then of workers.
+//! k0s autopilot: updates the k0s binary on the controllers, then on the workers.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{NO_DELAY, WATCHES, controllers_attempts, node_ready, swap_as_one};
@@ -9,7 +9,7 @@ use crate::config::{Entry, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 use crate::world::messages::fact::StepPhase;
 
-/// k0s autopilot.
+/// The `k0s-autopilot` strategy.
 pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -17,7 +17,7 @@ pub static K0S_AUTOPILOT: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// How long it tries to drain a worker at a time. Source: k0s `pkg/autopilot/controller/signal/k0s/cordon.go`, Timeout.
+/// Timeout of one attempt to drain a worker. Source: k0s `pkg/autopilot/controller/signal/k0s/cordon.go`, Timeout.
 const ATTEMPT: Span = Span::secs(120);
 
 static ENTRY: Entry = Entry {

@@ -9,16 +9,17 @@ use crate::base::Span;
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::{Bypass, DrainSettings};
 
-/// Karpenter's drift.
+/// The `karpenter-drift` strategy.
 pub static KARPENTER_DRIFT: StrategyEntry =
     StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
 
-/// Longest wait between two evictions of one pod; shorter ones come first in the tool. Source: karpenter
-/// pkg/controllers/node/termination/terminator/eviction.go, evictionQueueMaxDelay.
+/// Interval between retries of a blocked eviction. Karpenter's backoff starts lower and is capped at this value.
+/// Source: karpenter pkg/controllers/node/termination/terminator/eviction.go, evictionQueueMaxDelay.
 const EVICTION_RETRY: Span = Span::secs(10);
-/// A drain lasts at least so long. Source: karpenter pkg/controllers/node/termination/controller.go, MinDrainTime.
+/// Minimum duration of a drain. Source: karpenter pkg/controllers/node/termination/controller.go, MinDrainTime.
 const LEAST_DRAIN: Span = Span::secs(5);
-/// Time between two looks for drifted nodes. Source: karpenter pkg/controllers/disruption/controller.go, pollingPeriod.
+/// Interval between checks for drifted nodes. Source: karpenter pkg/controllers/disruption/controller.go,
+/// pollingPeriod.
 pub(super) const POLLING: Span = Span::secs(10);
 
 static ENTRY: Entry = Entry {
@@ -101,13 +102,13 @@ static SETTINGS: [Setting; 7] = [
     COMMAND_TIMEOUT,
 ];
 
-/// How drifted nodes are replaced.
+/// Settings for replacing drifted nodes.
 pub(super) struct Drift {
-    /// How many nodes of a pool are under disruption at a time.
+    /// How many nodes of a NodePool may be disrupted at a time.
     pub(super) pace: Pace,
-    /// `terminationGracePeriod`; `None`: unset.
+    /// The NodePool's `terminationGracePeriod`, if set.
     pub(super) grace: Option<Span>,
-    /// Replacements must be initialized by then.
+    /// Timeout for a replacement node to initialize.
     pub(super) command_timeout: Span,
 }
 
@@ -117,7 +118,8 @@ impl Drift {
     }
 }
 
-/// How the termination controller empties a node, within this `terminationGracePeriod` if there is one.
+/// Returns the drain step of Karpenter's termination controller. `grace` is the NodePool's `terminationGracePeriod`,
+/// which bounds the drain.
 pub(super) fn termination(grace: Option<Span>) -> Step {
     let how = DrainSettings {
         retry: EVICTION_RETRY,
@@ -131,7 +133,7 @@ pub(super) fn termination(grace: Option<Span>) -> Step {
     Step::Drain(Drain { how, on_deadline: OnDeadline::Force(parts::FORCED) })
 }
 
-/// All node pools at once, each within its own budget.
+/// Returns the stage that replaces drifted nodes in all NodePools in parallel, each within its own disruption budget.
 pub(super) fn drifted_nodes(drift: &Drift) -> Stage {
     let ready = node_ready(WATCHES).within(drift.command_timeout).provisions();
     let steps = vec![

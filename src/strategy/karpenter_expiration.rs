@@ -1,4 +1,4 @@
-//! Karpenter: nodes that have reached their age are deleted, whatever any budget of disruptions says.
+//! Karpenter expiration: deletes nodes that have reached their maximum age, ignoring NodePool disruption budgets.
 
 use super::annotations::Honors;
 use super::entry::{StrategyEntry, Target};
@@ -8,7 +8,7 @@ use super::machinery::*;
 use super::start::START;
 use crate::config::{Entry, Kind, Setting, Values};
 
-/// Karpenter's expiration.
+/// The `karpenter-expiration` strategy.
 pub static KARPENTER_EXPIRATION: StrategyEntry =
     StrategyEntry { entry: &ENTRY, build: |values| Box::new(run(values)), target: Target::Needed, hides_etcd: true };
 

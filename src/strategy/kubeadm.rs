@@ -1,4 +1,4 @@
-//! kubeadm, node by node, as an operator runs it by the book.
+//! A node-by-node kubeadm upgrade, run by an operator who follows the Kubernetes documentation.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{SCRIPT_LOOKS, node_ready, typed_within};
@@ -10,7 +10,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
 
-/// kubeadm.
+/// The `kubeadm` strategy.
 pub static KUBEADM: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -18,11 +18,12 @@ pub static KUBEADM: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// Time between two looks at a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
+/// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
 const POD_LOOKS: Span = Span::millis(500);
-/// A swapped static pod must be Ready by then. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
+/// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
 const MANIFESTS: Span = Span::mins(5);
-/// Looks at etcd after its swap: ten, 15 s apart. Source: kubeadm `app/phases/upgrade/staticpods.go`.
+/// Interval and timeout of the health check after the etcd upgrade: ten attempts, 15 s apart. Source: kubeadm
+/// `app/phases/upgrade/staticpods.go`.
 const ETCD_LOOKS: (Span, Span) = (Span::secs(15), Span::secs(135));
 
 static ENTRY: Entry = Entry {
@@ -105,7 +106,8 @@ static SETTINGS: [Setting; 10] = [
 
 pub(super) fn plan(values: &Values) -> Plan {
     let mut master = vec![
-        // It looks at the API and at the masters' nodes, not at their pods. Source: kubeadm `phases/upgrade/health.go`.
+        // The preflight check covers the API server and the control-plane nodes, but not their pods. Source: kubeadm
+        // `phases/upgrade/health.go`.
         Step::Gate(Gate {
             deadline: Some(Span::ZERO),
             ..Gate::of(vec![Condition::Api, Condition::GroupReady], POD_LOOKS)
@@ -133,7 +135,8 @@ fn swap(process: MasterProcess, values: &Values) -> Step {
     swap_within(process, unless_zero(values, "upgrade_manifests"))
 }
 
-/// The static pods of a master as `kubeadm upgrade` replaces them by default, one after another.
+/// Returns the steps that upgrade a control-plane node's static pods one at a time, as `kubeadm upgrade` does by
+/// default.
 pub(super) fn swaps() -> Vec<Step> {
     MasterProcess::ALL.map(|process| swap_within(process, Some(MANIFESTS))).to_vec()
 }
@@ -149,7 +152,7 @@ fn swap_within(process: MasterProcess, deadline: Option<Span>) -> Step {
     })
 }
 
-/// The same on every node: drained, a new kubelet, back to work.
+/// Returns the steps common to all nodes: cordon, drain, upgrade the kubelet, wait for Ready and uncordon.
 fn kubelet(values: &Values) -> Vec<Step> {
     vec![
         Step::Cordon,

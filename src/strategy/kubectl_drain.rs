@@ -1,7 +1,7 @@
-//! `kubectl drain` of some nodes, and nothing else.
+//! Runs `kubectl drain` on selected nodes without upgrading anything.
 //!
-//! Source: kubernetes/kubectl `pkg/cmd/drain/drain.go` (`RunDrain`): all named nodes are cordoned first, then drained
-//! one after another; the first that fails ends it, and the others stay cordoned.
+//! Source: kubernetes/kubectl `pkg/cmd/drain/drain.go` (`RunDrain`). All named nodes are cordoned first, then drained
+//! one at a time. The first failure ends the command, and the remaining nodes stay cordoned.
 
 use super::actor::{Actor, NotYet, Orders, Wait};
 use super::drain::{Drain, DrainSettings, Drained, GONE_POLL};
@@ -18,7 +18,7 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::Reported;
 use crate::world::store::ApiError;
 
-/// Drains.
+/// The `kubectl-drain` strategy.
 pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Drainer::of(values)),
@@ -26,7 +26,7 @@ pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// The word for the node with the most pods.
+/// Keyword in the `nodes` setting that selects the worker with the most pods.
 const BUSIEST: &str = "busiest";
 
 static ENTRY: Entry = Entry {
@@ -78,7 +78,7 @@ static ENTRY: Entry = Entry {
 struct Drainer {
     start: Span,
     command_time: Dist,
-    /// Labels as given.
+    /// The node names from the `nodes` setting.
     nodes: Vec<String>,
     how: DrainSettings,
     numbers: OrderNumbers,
@@ -87,15 +87,15 @@ struct Drainer {
 
 #[derive(Clone, Debug)]
 enum Stage {
-    /// The command is yet to come to its first request.
+    /// The command has not sent its first request yet.
     Before(Launch),
-    /// The first of these is being cordoned; the others follow.
+    /// Cordoning the first node in `left`; the others follow.
     Cordoning {
         order: u32,
         cordoned: Vec<NodeId>,
         left: Vec<NodeId>,
     },
-    /// The first is being drained.
+    /// Draining the last node in `nodes`, which is in reverse order.
     Draining {
         drain: Drain,
         nodes: Vec<NodeId>,
@@ -179,7 +179,7 @@ impl Drainer {
         }
     }
 
-    /// Drains the last of these.
+    /// Starts draining the last of `nodes`, or finishes if none is left.
     fn drain_next(&mut self, nodes: Vec<NodeId>, turn: &mut Turn<'_, '_>) {
         match nodes.last() {
             Some(node) => {
@@ -191,7 +191,7 @@ impl Drainer {
         }
     }
 
-    /// Goes on if it can; whether it did.
+    /// Advances the state machine by one step. Returns whether it made progress.
     fn advance(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         match &mut self.stage {
             Stage::Before(_) | Stage::Over => false,
@@ -249,7 +249,7 @@ impl Drainer {
     }
 }
 
-/// The node of this label now.
+/// Resolves a node name, or `busiest`, to a running, registered node.
 fn named(label: &str, seen: &Reported<'_>) -> Option<NodeId> {
     let mut here = seen.instances().filter(|(node, machine)| machine.running && seen.node(*node).is_some());
     if label != BUSIEST {

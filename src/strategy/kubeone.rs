@@ -1,4 +1,5 @@
-//! KubeOne: masters by kubeadm, one after another; workers by the machine-controller's MachineDeployments.
+//! KubeOne: upgrades control-plane nodes one at a time with kubeadm, then workers through machine-controller's
+//! MachineDeployments.
 
 use super::entry::{StrategyEntry, Target};
 use super::kubeadm::swaps;
@@ -10,7 +11,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 use crate::world::messages::fact::StepPhase;
 
-/// KubeOne.
+/// The `kubeone` strategy.
 pub static KUBEONE: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -38,7 +39,7 @@ static ENTRY: Entry = Entry {
 const CONTROLLER: &str = "kubermatic/machine-controller cmd/machine-controller/main.go, -skip-eviction-after";
 const STRATEGY: &str =
     "MachineDeployment strategy.rollingUpdate, which is derived from Cluster API and has the same defaults";
-/// Wait after each master. Source: kubermatic/kubeone pkg/tasks, timeoutNodeUpgrade.
+/// Delay after each control-plane node. Source: kubermatic/kubeone pkg/tasks, timeoutNodeUpgrade.
 const AFTER_MASTER: Span = Span::secs(30);
 
 static SETTINGS: [Setting; 5] = [

@@ -1,4 +1,4 @@
-//! Kubespray: Ansible's playbook `upgrade_cluster.yml`.
+//! Kubespray's Ansible playbook `upgrade_cluster.yml`.
 
 use super::drain::{Attempts, DrainSettings};
 use super::entry::{StrategyEntry, Target};
@@ -10,7 +10,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::fact::StepPhase;
 
-/// Kubespray.
+/// The `kubespray` strategy.
 pub static KUBESPRAY: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -18,9 +18,9 @@ pub static KUBESPRAY: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// Time between two looks at a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
+/// Polling interval while waiting for a static pod. Source: kubeadm `app/constants`, KubernetesAPICallRetryInterval.
 const POD_LOOKS: Span = Span::millis(500);
-/// A swapped static pod must be Ready by then. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
+/// Timeout for an upgraded static pod to become Ready. Source: kubeadm API v1beta4, Timeouts, upgradeManifests.
 const MANIFESTS: Span = Span::mins(5);
 
 static ENTRY: Entry = Entry {
@@ -147,7 +147,7 @@ fn plan(values: &Values) -> Plan {
     Plan::of(values.span("start"), vec![masters, workers])
 }
 
-/// The same on every node: drained, a new kubelet, Ready.
+/// Returns the steps common to all nodes: cordon, drain (if enabled), upgrade the kubelet and wait for Ready.
 fn node(values: &Values) -> Vec<Step> {
     let mut steps = vec![Step::Wait(StepPhase::Premarked, values.span("upgrade_node_pause")), Step::Cordon];
     if values.flag("drain_nodes") {

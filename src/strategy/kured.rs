@@ -1,4 +1,4 @@
-//! kured: every node reboots itself, when its turn of a cluster-wide lock comes.
+//! kured: an agent on each node reboots the node once it holds a cluster-wide lock.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{NO_DELAY, WATCHES, node_ready};
@@ -9,7 +9,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::{DrainSettings, SkipWait};
 use crate::world::messages::fact::StepPhase;
 
-/// kured.
+/// The `kured` strategy.
 pub static KURED: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -17,7 +17,7 @@ pub static KURED: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// An agent that has started looks for its lock after at least, and at most, so long. Source: kured
+/// Minimum and maximum delay before a restarted agent checks whether it holds the lock. Source: kured
 /// `cmd/kured/main.go`, `rebootAsRequired`: delaytick of a minute.
 const AGENT_LOOKS: (Span, Span) = (Span::secs(30), Span::secs(90));
 
@@ -38,7 +38,7 @@ static ENTRY: Entry = Entry {
     sources: &["kured cmd/kured/main.go", "kured pkg/daemonsetlock"],
 };
 
-/// A time of day.
+/// Setting type for a time of day.
 const DAY: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
 const FLAGS: &str = "kured cmd/kured/main.go";
 
@@ -140,7 +140,7 @@ fn plan(values: &Values) -> Plan {
         Step::Drain(Drain { how, on_deadline: OnDeadline::Fail }),
         Step::Wait(StepPhase::Detaching, values.span("reboot_delay")),
         Step::Transition(Transition::Reboot),
-        // Its own agent runs again, and finds that it holds the lock.
+        // After the reboot, the node's agent restarts and finds that it still holds the lock.
         Step::Gate(node_ready(WATCHES)),
         Step::Delay(StepPhase::Gate, AGENT_LOOKS.0, AGENT_LOOKS.1),
         Step::Uncordon,
@@ -161,7 +161,7 @@ fn plan(values: &Values) -> Plan {
         on_error: OnError {
             drain,
             api: Action::Retry(Span::secs(5)),
-            // The lock stays with a node that is gone.
+            // A deleted node never releases the lock.
             provision: Action::Hold,
             ..OnError::all(Action::StopRun)
         },

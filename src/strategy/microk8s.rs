@@ -1,4 +1,4 @@
-//! MicroK8s: on each node its snap is refreshed, which restarts all of Kubernetes there.
+//! MicroK8s: refreshes the snap on each node, which restarts all Kubernetes components on that node.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{SCRIPT_LOOKS, node_ready, swap_as_one, typed_within};
@@ -8,7 +8,7 @@ use super::start::START;
 use crate::config::{Entry, Setting, Values};
 use crate::world::messages::fact::StepPhase;
 
-/// MicroK8s.
+/// The `microk8s` strategy.
 pub static MICROK8S: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),

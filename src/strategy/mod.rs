@@ -1,8 +1,8 @@
-//! Floor 4, first wall: actors outside the cluster. A strategy plans an upgrade from what the API reports.
+//! Upgrade strategies and other actors that control the cluster from outside, based on what the API server reports.
 //!
-//! A strategy is one [`entry::StrategyEntry`]: settings, and a planner built from them. [`drain`] is the machine that
-//! all of them drain nodes with; [`machinery`] runs plans that are plain data; [`mod@plan_check`] refuses what no
-//! strategy may do.
+//! A strategy is one [`entry::StrategyEntry`]: its settings and a function that builds an actor from them. [`drain`] is
+//! the node drain that all strategies share, [`machinery`] runs plans described as plain data, and [`mod@plan_check`]
+//! rejects version changes that no strategy may make.
 
 pub mod actor;
 pub mod aks;

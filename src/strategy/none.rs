@@ -1,4 +1,4 @@
-//! No plan: the cluster is watched until the horizon. What happens to it, faults and rollouts do.
+//! No upgrade: observes the cluster until the simulated time limit. Only faults and workload rollouts change it.
 
 use super::actor::{Actor, NotYet, Orders, Wait};
 use super::entry::{StrategyEntry, Target};
@@ -8,7 +8,7 @@ use crate::config::{Entry, Setting};
 use crate::world::messages::command::Answer;
 use crate::world::messages::reported::Reported;
 
-/// Watches.
+/// The `none` strategy.
 pub static NONE: StrategyEntry =
     StrategyEntry { entry: &ENTRY, build: |_| Box::new(Watcher), target: Target::Ignored, hides_etcd: false };
 
@@ -31,7 +31,7 @@ struct Watcher;
 
 impl Actor for Watcher {
     fn act(&mut self, seen: &Reported<'_>, _: &[Answer], orders: &mut Orders) -> Wait {
-        // The run ends a tail after the plan: together they end at the horizon.
+        // The run continues for `tail` after the strategy ends, so finish that long before the time limit.
         let end = Time::ZERO + seen.spec.horizon.saturating_sub(seen.spec.tail);
         if seen.now >= end {
             orders.ended = Some(Ok(()));

@@ -1,4 +1,5 @@
-//! OpenShift: the cluster version operator's control plane, then the machine config operator's pools.
+//! OpenShift: the Cluster Version Operator upgrades the control plane, then the Machine Config Operator updates the
+//! MachineConfigPools.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::WATCHES;
@@ -9,7 +10,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::{Attempts, DrainSettings};
 use crate::world::messages::disturbance::MasterProcess;
 
-/// OpenShift.
+/// The `openshift-mco` strategy.
 pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -17,11 +18,12 @@ pub static OPENSHIFT_MCO: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// Attempts of the drain controller. Source: machine-config-operator pkg/controller/drain/drain_controller.go.
+/// The drain controller's retry schedule. Source: machine-config-operator pkg/controller/drain/drain_controller.go.
 const ATTEMPTS: Attempts =
     Attempts { length: Span::secs(90), pause: Span::mins(1), slow_after: Span::mins(10), slow_pause: Span::mins(5) };
 
-/// From a drain's start until the alert. Source: the same file, drainTimeoutDuration.
+/// Time from the start of a drain until an alert fires. Source: machine-config-operator
+/// pkg/controller/drain/drain_controller.go, drainTimeoutDuration.
 const ALERT: Span = Span::mins(60);
 
 static ENTRY: Entry = Entry {

@@ -1,11 +1,11 @@
-//! `plan`: a user's own strategy, from the primitives that all others are made of.
+//! The `plan` strategy: a user-defined upgrade plan, built from the same steps as the built-in strategies.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::{PERIOD, Plan, Run, SPAN, setting};
 use super::start::START;
 use crate::config::{Entry, Kind, Setting};
 
-/// A user's own plan; its stages stand in `[[strategy.stage]]`.
+/// The `plan` strategy, whose stages are defined in the scenario's `[[strategy.stage]]` tables.
 pub static PLAN: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(Plan::of(values.span("start"), Vec::new()))),

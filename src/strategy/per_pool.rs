@@ -22,15 +22,15 @@ pub(crate) struct PoolTool {
     engine: Engine,
 }
 
-/// Tools of one family can upgrade pools of the same cluster.
+/// A family of upgrade tools. Tools in the same family can upgrade different node pools of one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Family {
     Eks,
     Gke,
     Aks,
-    /// Karpenter can also run beside the tools of other families.
+    /// Karpenter, which can also be combined with tools from other families.
     Karpenter,
-    /// The tool shares a cluster only with Karpenter.
+    /// A tool that can share a cluster only with Karpenter.
     Alone,
 }
 
@@ -130,7 +130,7 @@ pub(crate) static POOL_TOOLS: &[PoolTool] = &[
     staged(&openshift_mco::OPENSHIFT_MCO, Family::Alone, |it| Run::new(openshift_mco::plan(it)), &["max_unavailable"]),
 ];
 
-/// A node pool's tool, with a value for each of the tool's settings.
+/// A node pool's upgrade tool, with a value for each of the tool's settings.
 #[derive(Clone, Debug)]
 pub(crate) struct PoolStrategy {
     pub(crate) pool: PoolId,
@@ -139,7 +139,7 @@ pub(crate) struct PoolStrategy {
 }
 
 impl PoolTool {
-    /// The tool with this strategy name.
+    /// Looks up a tool by its strategy name.
     pub(crate) fn find(name: &str) -> Option<&'static PoolTool> {
         POOL_TOOLS.iter().find(|tool| tool.name() == name)
     }
@@ -155,7 +155,8 @@ impl PoolTool {
         self.name() == other.name() || is_related && matches!(self.engine, Engine::Stages(_))
     }
 
-    /// The actor of this strategy. It must [accept](PoolTool::accepts) the tool of each of `pools`.
+    /// Builds this strategy's actor with per-pool overrides. The strategy must [accept](PoolTool::accepts) the tool of
+    /// each of `pools`.
     pub(crate) fn actor(&self, values: &Values, pools: &[PoolStrategy]) -> Box<dyn Actor> {
         match self.engine {
             Engine::Kops(era) => kops::with_pools(values, era, pools.iter().map(|own| (own.pool, &own.values))),

@@ -1,47 +1,47 @@
-//! What is refused before a run begins: version changes that no strategy may make.
+//! Rejects, before a run starts, version changes that no strategy may make.
 
 use crate::base::Version;
 
 /// A version change that is not allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// A minor version of the control plane is left out.
+    /// The upgrade skips a minor version of the control plane.
     #[error(
         "cannot upgrade the control plane from {from} to {to}: the version skew policy does not allow kube-apiserver \
          to skip a minor version, even with a single instance"
     )]
     SkippedMinor {
-        /// Version before.
+        /// The cluster's current version.
         from: Version,
-        /// Version after.
+        /// The target version.
         to: Version,
     },
-    /// The version after is older.
+    /// The target version is older than the current one.
     #[error(
         "cannot downgrade the control plane from {from} to {to}: etcd may contain data that the older version cannot \
          read"
     )]
     Downgrade {
-        /// Version before.
+        /// The cluster's current version.
         from: Version,
-        /// Version after.
+        /// The target version.
         to: Version,
     },
-    /// Another major version.
+    /// The major version changes.
     #[error(
         "cannot upgrade the control plane from {from} to {to}: the version skew policy does not cover major version \
          changes"
     )]
     OtherMajor {
-        /// Version before.
+        /// The cluster's current version.
         from: Version,
-        /// Version after.
+        /// The target version.
         to: Version,
     },
 }
 
 impl Refusal {
-    /// What to do about it.
+    /// Returns advice on how to fix the scenario.
     pub fn help(&self) -> String {
         match self {
             Refusal::SkippedMinor { from, .. } => format!(
@@ -60,13 +60,12 @@ impl Refusal {
     }
 }
 
-/// Whether a control plane may be upgraded from one version to the other in one go. The same version is allowed: then
-/// nothing needs an update.
+/// Checks that the control plane may be upgraded from `from` to `to` in one step. Equal versions are allowed.
 ///
 /// Source: Kubernetes documentation, "Version Skew Policy", section "kube-apiserver".
 ///
 /// # Errors
-/// With the rule that forbids it.
+/// Fails for a downgrade, a skipped minor version or a change of major version.
 pub fn plan_check(from: Version, to: Version) -> Result<(), Refusal> {
     if from.major != to.major {
         return Err(Refusal::OtherMajor { from, to });

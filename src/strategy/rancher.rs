@@ -1,4 +1,4 @@
-//! Rancher's provisioning of RKE2 and K3s clusters: its planner upgrades nodes where they stand.
+//! Rancher's provisioning of RKE2 and K3s clusters, whose planner upgrades nodes in place.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{NO_DELAY, WATCHES, controllers_attempts, swap_as_one};
@@ -9,7 +9,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 use crate::world::messages::fact::StepPhase;
 
-/// Rancher.
+/// The `rancher` strategy.
 pub static RANCHER: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),

@@ -1,4 +1,4 @@
-//! An actor beside the strategy: `kubectl rollout restart` of one app at one moment.
+//! An actor that runs `kubectl rollout restart` on one workload at a given time, independently of the upgrade strategy.
 
 use super::actor::{Actor, NotYet, Orders, Wait};
 use crate::base::Time;
@@ -6,7 +6,7 @@ use crate::world::ids::AppId;
 use crate::world::messages::command::{Answer, Command};
 use crate::world::messages::reported::Reported;
 
-/// Restarts an app's rollout once; an API that does not answer is asked again, as a person would, 5 s later.
+/// Restarts a workload once. A failed request is retried after 5 s, as an operator would.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RolloutRestart {
     app: AppId,
@@ -14,11 +14,11 @@ pub struct RolloutRestart {
     asked: bool,
 }
 
-/// Wait before the command is typed again.
+/// Delay before the operator reruns a failed command.
 const AGAIN: crate::base::Span = crate::base::Span::secs(5);
 
 impl RolloutRestart {
-    /// To be done at `at`.
+    /// Creates an actor that restarts `app` at time `at`.
     pub fn new(app: AppId, at: Time) -> RolloutRestart {
         RolloutRestart { app, at, asked: false }
     }

@@ -1,4 +1,4 @@
-//! Worker pools moved by hand: a whole second pool, or a canary of one, beside masters replaced one by one.
+//! Manual worker upgrades, either blue-green or canary, after the control-plane nodes have been replaced one at a time.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{SCRIPT_LOOKS, blue_green, node_ready, replaced_masters, surge_first, typed_within};
@@ -8,7 +8,7 @@ use super::start::START;
 use crate::base::IntOrPercent;
 use crate::config::{Entry, Kind, Setting, Values};
 
-/// A whole second pool.
+/// The `blue-green-manual` strategy: moves pods to a complete second node pool.
 pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
     entry: &MANUAL,
     build: |values| Box::new(Run::new(manual(values))),
@@ -16,7 +16,7 @@ pub static BLUE_GREEN_MANUAL: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// A few nodes first.
+/// The `canary-pool` strategy: replaces a few nodes and waits for a soak period before replacing the rest.
 pub static CANARY_POOL: StrategyEntry = StrategyEntry {
     entry: &CANARY,
     build: |values| Box::new(Run::new(canary(values))),

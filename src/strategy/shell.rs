@@ -1,4 +1,4 @@
-//! An operator's shell: every command takes a while until its first request or signal goes out.
+//! Models commands run from an operator's shell, each of which has a startup delay before its first request or signal.
 
 use super::actor::NotYet;
 use super::drain::DrainSettings;
@@ -7,7 +7,6 @@ use crate::base::{Span, Time};
 use crate::config::{Kind, Setting, Values};
 use crate::engine::Dist;
 
-/// `command_time`.
 pub(super) const COMMAND_TIME: Setting = Setting {
     key: "command_time",
     about: "Startup time of each shell command, such as kubectl, until it sends its first request or signal. Covers \
@@ -19,7 +18,6 @@ pub(super) const COMMAND_TIME: Setting = Setting {
          pkg/cmd, cli-runtime pkg/genericclioptions)",
 };
 
-/// `drain_by`.
 pub(super) const DRAIN_BY: Setting = Setting {
     key: "drain_by",
     about: "How a node is drained: `command` runs one `kubectl drain`, which evicts all pods in parallel; `requests` \
@@ -30,7 +28,6 @@ pub(super) const DRAIN_BY: Setting = Setting {
     source: "kubectl pkg/drain/drain.go, evictPods; a script can also call the Eviction API directly",
 };
 
-/// `retry_time`.
 pub(super) const RETRY_TIME: Setting = Setting {
     key: "retry_time",
     about: "Extra time that a drain script takes before each retry of a rejected eviction, in addition to its retry \
@@ -42,7 +39,6 @@ pub(super) const RETRY_TIME: Setting = Setting {
              work between them",
 };
 
-/// `force`.
 pub(super) const FORCE: Setting = Setting {
     key: "force",
     about: "Whether `kubectl drain` may remove pods that have no controller (--force). If false, draining a node with \
@@ -54,7 +50,6 @@ pub(super) const FORCE: Setting = Setting {
              use this flag",
 };
 
-/// `delete_emptydir_data`.
 pub(super) const DELETE_EMPTYDIR_DATA: Setting = Setting {
     key: "delete_emptydir_data",
     about: "Whether `kubectl drain` may evict pods that use emptyDir volumes, losing that data \
@@ -66,8 +61,8 @@ pub(super) const DELETE_EMPTYDIR_DATA: Setting = Setting {
              nodes\", does not use this flag",
 };
 
-/// How the plan's `kubectl drain` is typed; `None` where nobody types one: tools call the library with all that it asks
-/// for, and a script that sends evictions itself asks nobody.
+/// Returns the drain settings for the strategy's `kubectl drain` flags, or `None` if it does not run that command.
+/// Tools that call the drain library set every flag, and a script that sends evictions itself applies no filters.
 pub fn typed_drain(values: &Values) -> Option<DrainSettings> {
     let has = |key| values.entry().settings.iter().any(|setting| setting.key == key);
     let by_script = has(DRAIN_BY.key) && values.choice(DRAIN_BY.key) == "requests";
@@ -80,18 +75,18 @@ pub fn typed_drain(values: &Values) -> Option<DrainSettings> {
     })
 }
 
-/// The time of a script's own work, which a drain by one command does not have.
+/// Returns `time` if a script performs the drain (`drain_by = "requests"`), and zero for `kubectl drain`.
 pub(super) fn of_a_script(drain_by: &str, time: Dist) -> Dist {
     if drain_by == "requests" { time } else { Dist::Fixed(Span::ZERO) }
 }
 
-/// A command on its way to its first request.
+/// The startup delay of a shell command. Holds the time of its first request while the command is starting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Launch(Option<Time>);
 
 impl Launch {
-    /// Whether the command has come to its first request. The first call starts it; the call after it is through starts
-    /// the next.
+    /// Whether the command's startup delay has passed. The first call starts the delay; after returning true, the next
+    /// call starts a new one.
     pub(super) fn is_through(&mut self, time: Dist, turn: &mut Turn<'_, '_>) -> bool {
         let now = turn.now();
         let at = *self.0.get_or_insert_with(|| now + turn.command_time(time));
@@ -102,7 +97,7 @@ impl Launch {
         through
     }
 
-    /// Waits for it; whether there is one.
+    /// Registers a wake-up for the end of the startup delay. Returns whether a command is starting.
     pub(super) fn arm(self, turn: &mut Turn<'_, '_>) -> bool {
         if let Some(at) = self.0 {
             turn.until(at);

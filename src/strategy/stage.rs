@@ -1,5 +1,5 @@
-//! A small stage for tests of planners: an API store and machines that do as they are told after fixed times, and a
-//! driver that keeps the contract of [`Wait`]. No controllers: tests play them.
+//! Test harness for strategies: an API store, instances that obey commands after fixed delays, and a driver that honors
+//! [`Wait`]. There are no controllers; tests simulate their effects.
 
 use super::actor::{Actor, NotYet, Orders, Wait};
 use crate::base::{Id, IdVec, IntOrPercent, Span, Time, Version};
@@ -15,17 +15,17 @@ use crate::world::store::{ApiError, Change, NodeObject, NodeReady, Phase, Store}
 use crate::world::tables::census::Census;
 use crate::world::testkit::small_spec;
 
-/// From an order to the API until its answer.
+/// Latency of an API request.
 const ROUND_TRIP: Span = Span::millis(10);
-/// From a machine's end until the next is launched.
+/// Time from an instance's termination until its replacement is launched.
 const LAUNCH: Span = Span::secs(40);
-/// From launch until it joins.
+/// Time from an instance's launch until its node registers.
 const BOOT: Span = Span::secs(60);
-/// From joining until Ready.
+/// Time from a node's registration until it is Ready.
 const JOIN: Span = Span::secs(10);
-/// From a master's readiness until its static pods'.
+/// Time from a control-plane node becoming Ready until its static pods are Ready.
 const STATIC_PODS: Span = Span::secs(5);
-/// More calls than any test needs.
+/// Limit on calls to the actor, to catch infinite loops. No test needs this many.
 const CALLS_MAX: u64 = 20_000;
 
 type Script = Box<dyn FnOnce(&mut Stage)>;
@@ -36,27 +36,27 @@ pub(crate) struct Stage {
     pub(crate) store: Store,
     pub(crate) instances: IdVec<NodeId, Instance>,
     pub(crate) static_pods: Vec<[StaticPod; 4]>,
-    /// etcd's members; tests of membership play them.
+    /// The etcd member list, which membership tests modify directly.
     pub(crate) members: MemberList,
-    /// By how many machines each group was grown.
+    /// Net number of instances added to each node pool.
     grown: IdVec<PoolId, i32>,
-    /// Targets of the API's load balancer, as bits.
+    /// Bitmask of the control-plane nodes registered with the API load balancer.
     balanced: u64,
     draws: Draws,
     pub(crate) api: Result<(), ApiError>,
-    /// From a pod's deletion until its object is gone.
+    /// Time from a pod's deletion until its object is gone.
     pub(crate) leave: Span,
-    /// Calls the actor at every tick of its polls, changes or not, as the real tools look.
+    /// If true, calls the actor at every poll even when nothing has changed, as the real tools do.
     pub(crate) eager: bool,
-    /// Replacements never become Ready.
+    /// If true, new or restarted nodes and upgraded static pods never become Ready.
     pub(crate) broken_image: bool,
-    /// Replacements never become nodes.
+    /// If true, new instances never register as nodes.
     pub(crate) broken_boot: bool,
     pub(crate) actor: Box<dyn Actor>,
-    /// Processes of the actor's tool so far; answers to earlier ones are lost.
+    /// Number of times the tool has been restarted. Responses to earlier processes are dropped.
     process: u32,
     pub(crate) wait: Wait,
-    /// Calls of the actor so far.
+    /// Number of calls to the actor so far.
     pub(crate) calls: u64,
     pub(crate) log: Vec<(Time, String)>,
     pub(crate) ended: Option<(Time, Result<(), String>)>,
@@ -68,7 +68,7 @@ pub(crate) struct Stage {
     sequence: u64,
 }
 
-/// A spec of one pool of workers.
+/// Returns a spec with `masters` control-plane nodes and one pool of `workers` workers.
 pub(crate) fn spec(masters: u32, workers: u32) -> Spec {
     let mut spec = small_spec();
     spec.control_plane.replicas = masters;
@@ -82,7 +82,7 @@ pub(crate) fn secs(seconds: u64) -> Time {
 }
 
 impl Stage {
-    /// All machines joined and Ready; no pods.
+    /// Creates a cluster in which all nodes are registered and Ready, with no pods.
     pub(crate) fn new(spec: Spec, actor: Box<dyn Actor>) -> Stage {
         let mut stage = Stage {
             now: Time::ZERO,
@@ -157,7 +157,7 @@ impl Stage {
             self.apply(&Change::NodeTaints { node, no_schedule, no_execute }).expect("the node exists");
         }
     }
-    /// A running pod of app `web` on this node.
+    /// Creates a running, Ready pod of the workload `web` on the named node.
     pub(crate) fn pod_on(&mut self, label: &str) -> PodId {
         let pod = PodId::from_index(self.store.pods().len());
         let node = self.named(label);
@@ -170,7 +170,7 @@ impl Stage {
         }
         pod
     }
-    /// What the disruption controller says of web's budget.
+    /// Sets `disruptionsAllowed` in the status of `web`'s PodDisruptionBudget, as the disruption controller would.
     pub(crate) fn allow(&mut self, allowed: u32) {
         let budget = BudgetId(0);
         let known = self.store.budgets().since(budget);
@@ -178,25 +178,25 @@ impl Stage {
         let change = Change::BudgetStatus { budget, allowed, healthy: 3, desired: 2, expected: 3, disrupted, known };
         self.apply(&change).expect("nobody else writes it");
     }
-    /// The API answers, or no longer.
+    /// Makes the API server available (`Ok`), or makes every request fail with the given error.
     pub(crate) fn set_api(&mut self, api: Result<(), ApiError>) {
         self.api = api;
         self.changed = true;
     }
-    /// A master's static pods are ready, or no longer.
+    /// Sets the readiness of all static pods on a control-plane node.
     pub(crate) fn set_static_pods(&mut self, master: MasterId, ready: bool) {
         for pod in &mut self.static_pods[master.index()] {
             pod.ready = ready;
         }
         self.changed = true;
     }
-    /// Something that happens at this moment.
+    /// Schedules `script` to run at time `at`.
     pub(crate) fn at(&mut self, at: Time, script: impl FnOnce(&mut Stage) + 'static) {
         self.sequence += 1;
         self.happenings.push((at, self.sequence, Box::new(script)));
     }
 
-    /// Runs up to this moment, or until the plan has ended.
+    /// Runs until `limit` or until the actor finishes.
     pub(crate) fn run_until(&mut self, limit: Time) {
         loop {
             let polled = self.next_poll();
@@ -220,7 +220,7 @@ impl Stage {
         }
     }
 
-    /// What was set in motion goes on after the plan's end.
+    /// Runs all remaining scheduled events, such as pending launches, after the actor has finished.
     pub(crate) fn goes_on(&mut self) {
         while let Some(index) =
             (0..self.happenings.len()).min_by_key(|at| (self.happenings[*at].0, self.happenings[*at].1))
@@ -231,7 +231,7 @@ impl Stage {
         }
     }
 
-    /// Each single reason to wait, as of the last call.
+    /// Returns the individual reasons for waiting that the actor gave in its last call.
     pub(crate) fn blocked(&self) -> Vec<NotYet> {
         self.orders.blocked.iter().flat_map(NotYet::each).cloned().collect()
     }
@@ -364,7 +364,7 @@ impl Stage {
         self.at(self.now + ROUND_TRIP, move |stage| stage.serve(process, number, &change));
     }
 
-    /// What is done to machines and their static pods, beside replacing them.
+    /// Executes the commands that add, retire, reimage or reboot instances, or upgrade static pods.
     fn machinery(&mut self, command: Command) {
         match command {
             Command::Grow { pool, slot } => {
@@ -429,7 +429,7 @@ impl Stage {
         }
     }
 
-    /// The tool dies now, and is started again at this moment.
+    /// Simulates the tool crashing now and restarting as `actor` at time `at`.
     pub(crate) fn run_anew(&mut self, actor: Box<dyn Actor>, at: Time) {
         self.process += 1;
         (self.actor, self.wait) = (actor, Wait::until(at));
@@ -547,19 +547,19 @@ impl Stage {
             Command::IncludeInBalancers(node) => format!("include {} in balancers", label(node)),
         }
     }
-    /// When something was first logged.
+    /// Returns the time of the first log line equal to `text`.
     pub(crate) fn when(&self, text: &str) -> Option<Time> {
         self.log.iter().find(|(_, line)| line == text).map(|(at, _)| *at)
     }
-    /// How often something was logged.
+    /// Counts the log lines equal to `text`.
     pub(crate) fn times(&self, text: &str) -> usize {
         self.log.iter().filter(|(_, line)| line == text).count()
     }
-    /// Everything the actor did, a line each.
+    /// Returns the log of the actor's actions, one per line.
     pub(crate) fn transcript(&self) -> String {
         self.log.iter().map(|(at, line)| format!("{:>12} {line}\n", at.to_string())).collect()
     }
-    /// Lets a second budget select web.
+    /// Adds a second PodDisruptionBudget that selects the workload `web`.
     pub(crate) fn with_two_budgets(mut spec: Spec) -> Spec {
         let mut second = spec.budgets[0].clone();
         second.name = "web-too".to_owned();

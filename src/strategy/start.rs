@@ -1,14 +1,14 @@
-//! The one setting that all strategies share: when the operator begins.
+//! The `start` setting, which all strategies share: when the upgrade starts.
 
 use super::actor::NotYet;
 use super::turn::Turn;
 use crate::base::{Span, Time};
 use crate::config::{Kind, Setting};
 
-/// A cluster may stand quiet for long before its upgrade: that costs nothing.
+/// Upper limit of `start`. A long idle period before the upgrade costs nothing to simulate.
 const LONGEST: Span = Span::mins(365 * 24 * 60);
 
-/// `start`, for the settings of a strategy.
+/// The `start` setting, to include in a strategy's list of settings.
 pub const START: Setting = Setting {
     key: "start",
     about: "Time from the start of the simulation until the upgrade starts.",
@@ -19,7 +19,7 @@ pub const START: Setting = Setting {
              steady state",
 };
 
-/// Whether the operator still waits for this moment; says so, if it does.
+/// Returns true if the start time has not been reached yet, and then also registers a wake-up for it.
 pub fn waits_for(start: Span, turn: &mut Turn<'_, '_>) -> bool {
     let start = Time::ZERO + start;
     let waits = turn.now() < start;

@@ -1,4 +1,5 @@
-//! Rancher's system-upgrade-controller: a Plan for the servers, a Plan for the agents, a Job for each node.
+//! Rancher's system-upgrade-controller: one Plan for the K3s servers, one for the agents, and an upgrade Job for each
+//! node.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{WATCHES, node_ready, swap_as_one};
@@ -9,7 +10,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::{Attempts, DrainSettings, SkipWait};
 use crate::world::messages::fact::StepPhase;
 
-/// system-upgrade-controller.
+/// The `system-upgrade-controller` strategy.
 pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(Run::new(plan(values))),
@@ -17,8 +18,8 @@ pub static SYSTEM_UPGRADE_CONTROLLER: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// A Job's pods, one after another: the back-off doubles from 10 s to 6 min. Estimate: ten seconds at first, six minutes
-/// after the fifth. Source: kubernetes pkg/controller/job/job_controller.go, DefaultJobPodFailureBackOff.
+/// Retry schedule of a Job's failed pods, whose backoff doubles from 10 s to 6 min. Estimate: 10 s at first, and 6 min
+/// once 5 min have passed. Source: kubernetes pkg/controller/job/job_controller.go, DefaultJobPodFailureBackOff.
 const JOB_PODS: Attempts =
     Attempts { length: Span::ZERO, pause: Span::secs(10), slow_after: Span::mins(5), slow_pause: Span::mins(6) };
 
@@ -140,7 +141,7 @@ fn plan(values: &Values) -> Plan {
     server.extend(in_place.clone());
     let mut agent = vec![Step::Cordon];
     if values.flag("drain") {
-        // A drain that fails fails the Job's pod, and the next pod drains on, until the Job's own deadline.
+        // A failed drain fails the Job's pod, and the next pod resumes the drain, until the Job's deadline.
         let attempts = unless_zero(values, "drain_timeout").map(|length| Attempts { length, ..JOB_PODS });
         let skip_wait = unless_zero(values, "skip_wait_for_delete_timeout");
         let how = DrainSettings {
@@ -167,7 +168,7 @@ fn plan(values: &Values) -> Plan {
     let agents = stage("agents", Groups::WorkersAsOne, agent, "agent_concurrency");
     let stages = vec![
         stage("servers", Groups::Masters, server, "server_concurrency"),
-        // Its first Jobs were begun with the servers', within the same window.
+        // The first agent Jobs were started together with the server Jobs, in the same window.
         Stage { any_time: true, ..agents },
     ];
     let window = daily_window(values, "window_start", "window_duration", true);

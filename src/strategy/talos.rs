@@ -1,4 +1,5 @@
-//! Talos: Kubernetes component by component without a reboot, and the operating system node by node with one.
+//! Talos upgrades: Kubernetes one component at a time without reboots, and the operating system one node at a time with
+//! a reboot.
 
 use super::entry::{StrategyEntry, Target};
 use super::machinery::parts::{SERVERS, WATCHES, node_ready};
@@ -9,7 +10,7 @@ use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::drain::DrainSettings;
 use crate::world::messages::fact::StepPhase;
 
-/// `talosctl upgrade-k8s`.
+/// The `talos-k8s` strategy: `talosctl upgrade-k8s`.
 pub static TALOS_K8S: StrategyEntry = StrategyEntry {
     entry: &K8S,
     build: |values| Box::new(Run::new(kubernetes(values))),
@@ -17,7 +18,7 @@ pub static TALOS_K8S: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// `talosctl upgrade`.
+/// The `talos-os` strategy: `talosctl upgrade`.
 pub static TALOS_OS: StrategyEntry = StrategyEntry {
     entry: &OS,
     build: |values| Box::new(Run::new(system(values))),
@@ -25,7 +26,7 @@ pub static TALOS_OS: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// `talosctl upgrade` of Talos 1.12 and before.
+/// The `talos-os-1.12` strategy: `talosctl upgrade` in Talos 1.12 and earlier.
 pub static TALOS_OS_1_12: StrategyEntry = StrategyEntry {
     entry: &OS_OF_1_12,
     build: |values| Box::new(Run::new(system(values))),

@@ -1,4 +1,4 @@
-//! One call of an actor, as its parts pass it around: what is seen, what was answered, what is ordered and awaited.
+//! The context of one call to an actor (a "turn"): cluster state, responses, issued commands and wake-up conditions.
 
 use super::actor::{NotYet, Orders, Part, Poll, Wait};
 use crate::base::{Name, Span, Time};
@@ -9,28 +9,29 @@ use crate::world::messages::reported::{Reported, Sight};
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
-/// The numbers of an actor's orders, counted from 0.
+/// Allocates IDs for an actor's commands, starting at 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OrderNumbers {
     next: u32,
-    /// Commands of its shell, which are counted apart: they draw.
+    /// Number of shell commands run so far. Counted separately because it indexes the random samples of their startup
+    /// times.
     commands: u64,
 }
 
-/// One call of an actor.
+/// The inputs and outputs of one call to an actor.
 pub struct Turn<'a, 'r> {
-    /// What the API and the cloud report.
+    /// The cluster state as reported by the API server and the cloud provider.
     pub seen: &'a Reported<'r>,
-    /// What it put out so far in this call.
+    /// The actor's output so far in this call.
     pub orders: &'a mut Orders,
-    /// What it will wait for.
+    /// The wake-up conditions collected so far in this call.
     pub wait: Wait,
     answers: &'a [Answer],
     numbers: &'a mut OrderNumbers,
 }
 
 impl<'a, 'r> Turn<'a, 'r> {
-    /// The start of a call.
+    /// Creates the context for one call to `Actor::act`, with no wake-up conditions yet.
     pub fn new(
         seen: &'a Reported<'r>,
         answers: &'a [Answer],
@@ -39,43 +40,44 @@ impl<'a, 'r> Turn<'a, 'r> {
     ) -> Turn<'a, 'r> {
         Turn { seen, orders, wait: Wait::default(), answers, numbers }
     }
-    /// The moment.
+    /// Returns the current simulated time.
     pub fn now(&self) -> Time {
         self.seen.now
     }
-    /// Gives an order and returns its number.
+    /// Issues a command and returns its ID.
     pub fn give(&mut self, command: Command) -> u32 {
         let number = self.numbers.next;
         self.numbers.next += 1;
         self.orders.give(number, command);
         number
     }
-    /// What the next command of the operator's shell takes until its first request.
+    /// Samples the startup delay of the operator's next shell command from `time`.
     pub fn command_time(&mut self, time: Dist) -> Span {
         let ordinal = self.numbers.commands;
         self.numbers.commands += 1;
         time.sample(&mut self.seen.draw(Purpose::CommandTime, Name::new("shell"), ordinal))
     }
-    /// The answer to an order, if this call brings it.
+    /// Returns the response to the command with ID `order`, if it arrived in this call.
     pub fn answer(&self, order: u32) -> Option<Result<(), ApiError>> {
         self.answers.iter().find(|answer| answer.order == order).map(|answer| answer.result)
     }
-    /// Whether this call brings the answer to one of the orders numbered from `from` to `to`.
+    /// Whether this call has a response to any command with an ID in `from..=to`.
     pub fn answers_any(&self, from: u32, to: u32) -> bool {
         self.answers.iter().any(|answer| (from..=to).contains(&answer.order))
     }
-    /// The order that a budget has refused, if that is all that this call brings.
+    /// Returns the command's ID if this call's only response is an eviction blocked by a PodDisruptionBudget (429).
     pub(super) fn only_refusal(&self) -> Option<u32> {
         if let [Answer { order, result: Err(ApiError::TooManyRequests) }] = self.answers { Some(*order) } else { None }
     }
-    /// What somebody says that it waits for, and why, kept apart from what this call has gathered so far.
+    /// Runs `says` and returns the wake-up conditions and reasons that it registers as a separate `Part`, leaving those
+    /// of this turn unchanged.
     pub fn apart(&mut self, says: impl FnOnce(&mut Self)) -> Part {
         let (wait, blocked) = (std::mem::take(&mut self.wait), std::mem::take(&mut self.orders.blocked));
         says(self);
         let wait = std::mem::replace(&mut self.wait, wait);
         Part::new(wait, std::mem::replace(&mut self.orders.blocked, blocked))
     }
-    /// Waits for what a part waits for of which nothing has come.
+    /// Registers the cached wake-up conditions and reasons in `part`, none of which may have fired yet.
     #[inline]
     pub fn part(&mut self, part: &Part) {
         self.until(part.alarm().unwrap_or(Time::NEVER));
@@ -84,29 +86,29 @@ impl<'a, 'r> Turn<'a, 'r> {
             self.blocked(NotYet::Several(part.clone()));
         }
     }
-    /// A remark for the timeline.
+    /// Adds a message to the timeline.
     pub fn remark(&mut self, text: String) {
         self.orders.remarks.push(text);
     }
-    /// A unit enters a phase.
+    /// Records that a node, a node group or the cluster enters an upgrade phase.
     pub fn begin(&mut self, unit: Unit, phase: StepPhase) {
         self.orders.begin(unit, phase);
     }
-    /// A unit leaves a phase.
+    /// Records that a node, a node group or the cluster leaves an upgrade phase.
     pub fn end(&mut self, unit: Unit, phase: StepPhase) {
         self.orders.end(unit, phase);
     }
-    /// Waits at most until `at`. [`Time::NEVER`] adds nothing.
+    /// Wakes the actor no later than `at`. [`Time::NEVER`] has no effect.
     pub fn until(&mut self, at: Time) {
         if at < Time::NEVER {
             self.wait.alarm = Some(self.wait.alarm.map_or(at, |alarm| alarm.min(at)));
         }
     }
-    /// Waits for a change of what this poll looks at, and then for its next tick.
+    /// Wakes the actor at the first tick of `poll` after a change to the state that `sight` covers.
     pub fn poll(&mut self, poll: Poll, sight: Sight) {
         self.wait.polls.push((poll, sight));
     }
-    /// Why it waits; the same reason may be given more than once.
+    /// Records a reason why the actor is waiting. Duplicates are allowed.
     #[inline]
     pub fn blocked(&mut self, reason: NotYet) {
         self.orders.blocked.push(reason);

@@ -1,26 +1,27 @@
-//! What kops calls a valid cluster: the predicate behind its gate, over what the API reports. Other plans may ask it, too.
+//! kOps cluster validation, evaluated on the reported cluster state. Other strategies can use it as a health check.
 //!
-//! Source: kops `pkg/validation/validate_cluster.go`. Not looked at, as there: etcd's members, users' workloads, budgets.
+//! Source: kops `pkg/validation/validate_cluster.go`. Like kOps, it ignores etcd members, user workloads and
+//! PodDisruptionBudgets.
 
 use crate::world::ids::{MasterId, NodeId, PodId, PoolId};
 use crate::world::messages::reported::{Instance, Reported};
 use crate::world::store::{NodeReady, Phase};
 
-/// Which group of machines a roll is about.
+/// Identifies a kOps instance group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum GroupKey {
-    /// A master; each is a group of its own.
+    /// A control-plane node; each has its own instance group.
     Master(MasterId),
-    /// A group of workers.
+    /// A worker node pool.
     Pool(PoolId),
 }
 
 impl GroupKey {
-    /// The group of a machine, if it has one.
+    /// Returns the instance group of `machine`, if it has one.
     pub(super) fn of(machine: &Instance) -> Option<GroupKey> {
         machine.master.map(GroupKey::Master).or(machine.pool.map(GroupKey::Pool))
     }
-    /// How many machines its cloud is asked for now (kops `TargetSize`, the group's desired capacity).
+    /// Returns the group's current desired capacity (kops `TargetSize`).
     fn size(self, seen: &Reported<'_>) -> u32 {
         match self {
             GroupKey::Master(_) => 1,
@@ -29,12 +30,12 @@ impl GroupKey {
     }
 }
 
-/// Whose failures count.
+/// Which instance groups' failures fail the validation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Relevant {
-    /// Every group's (up to kops 1.17).
+    /// Failures in any instance group (up to kOps 1.17).
     All,
-    /// The masters', this group's, and those of no group (kops `hasFailureRelevantToGroup`).
+    /// Failures in the control plane, in this group, or not tied to any group (kops `hasFailureRelevantToGroup`).
     To(GroupKey),
 }
 
@@ -48,25 +49,25 @@ impl Relevant {
     }
 }
 
-/// Why a cluster is not valid.
+/// Why cluster validation fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Invalid {
-    /// The API does not answer.
+    /// The API server is not responding.
     Silent,
-    /// A group has fewer running machines than it should.
+    /// An instance group has fewer running instances than its target size.
     TooFew { group: GroupKey, running: u32, target: u32 },
-    /// A machine has no Node object.
+    /// An instance has no Node object.
     NotJoined(NodeId),
     /// A node is not Ready.
     NotReady(NodeId),
-    /// A master's API server, controller manager or scheduler pod is not ready.
+    /// The API server, controller manager or scheduler pod on a control-plane node is not Ready.
     StaticPods(MasterId),
-    /// A pod of critical priority is not running and ready.
+    /// A system-critical pod is not running and Ready.
     Critical(PodId),
 }
 
 impl Invalid {
-    /// In words.
+    /// Formats the failure for messages.
     pub(super) fn described(self, seen: &Reported<'_>) -> String {
         let label = |node| &seen.instance(node).label;
         match self {
@@ -91,16 +92,16 @@ impl Invalid {
     }
 }
 
-/// What was found of the machines, and when: it is so until one of them changes.
+/// Cached result of validating the instances, which stays valid until one of them changes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Looked {
     at: Option<(u64, Option<Invalid>)>,
-    /// The fleet that it was found of.
+    /// The value of `Reported::fleet` when the result was cached.
     fleet: Option<u64>,
 }
 
 impl Looked {
-    /// Some failure that counts: the one that was found last, while it lasts.
+    /// Returns a relevant validation failure, preferring the cached one while it persists, which avoids a full check.
     pub(super) fn still_invalid(&mut self, seen: &Reported<'_>, relevant: Relevant) -> Option<Invalid> {
         let last = self.at.and_then(|(_, found)| found).filter(|_| seen.api.is_ok() && !seen.flattered);
         let node = match last {
@@ -117,7 +118,7 @@ impl Looked {
         unfit.or_else(|| self.invalid(seen, relevant))
     }
 
-    /// As [`invalid`], for one who asks again and again.
+    /// Like [`invalid`], but caches the result of the instance checks between calls.
     pub(super) fn invalid(&mut self, seen: &Reported<'_>, relevant: Relevant) -> Option<Invalid> {
         if seen.api.is_err() || seen.flattered {
             return invalid(seen, relevant);
@@ -135,7 +136,7 @@ impl Looked {
     }
 }
 
-/// The first failure that counts; none for a valid cluster.
+/// Returns the first relevant validation failure, or `None` if the cluster is valid.
 pub(super) fn invalid(seen: &Reported<'_>, relevant: Relevant) -> Option<Invalid> {
     if seen.api.is_err() {
         return Some(Invalid::Silent);
@@ -146,7 +147,7 @@ pub(super) fn invalid(seen: &Reported<'_>, relevant: Relevant) -> Option<Invalid
     machines_invalid(seen, relevant).or_else(|| critical_invalid(seen))
 }
 
-/// The first failure among the machines.
+/// Returns the first validation failure among the instance groups.
 fn machines_invalid(seen: &Reported<'_>, relevant: Relevant) -> Option<Invalid> {
     let masters: Vec<NodeId> = seen.census.members(None).collect();
     let of_master = |master: MasterId| {
@@ -173,7 +174,8 @@ fn critical_invalid(seen: &Reported<'_>) -> Option<Invalid> {
     seen.critical_pods().find(failed).map(Invalid::Critical)
 }
 
-/// Of a group with so many members. Their nodes are looked at only if none is missing, which in a large roll is rare.
+/// Validates an instance group with `running` instances. Its nodes are checked only if none is missing, which is rare
+/// during a large rolling update.
 fn group_invalid(
     seen: &Reported<'_>,
     group: GroupKey,

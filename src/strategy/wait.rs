@@ -1,4 +1,4 @@
-//! What an actor waits for until it is called again, and why.
+//! An actor's wake-up conditions, and its reasons for waiting.
 
 use std::sync::Arc;
 
@@ -6,52 +6,52 @@ use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::reported::{Changes, Sight};
 
-/// The shortest step of the clock: the tick after `now` is the first one not before `now` plus this.
+/// The clock's resolution, added to `now` to find the first tick strictly after it.
 const INSTANT: Span = Span::nanos(1);
 
-/// A polling loop that waits for something to change.
+/// The schedule of a polling loop. Each scheduled poll time is called a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Poll {
-    /// Polls fall on `phase + k * period`.
+    /// Time of the first poll. Polls occur at `phase + k * period`.
     pub phase: Time,
-    /// Time between two polls.
+    /// Interval between polls.
     pub period: Span,
 }
 
-/// What an actor waits for until it is called again. Answers to its orders always wake it at once.
+/// The conditions under which an actor is called again. A response to one of its commands always wakes it immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wait {
-    /// It is called at this moment in any case.
+    /// Time at which the actor is called even if nothing has changed.
     pub alarm: Option<Time>,
-    /// Once what a poll looks at has changed, it is called at that poll's next tick. While nothing changes, the polls
-    /// of the real tool would find what they found before, and cost nothing here.
+    /// Polling loops, each with the state that it watches. After that state changes, the actor is called at the loop's
+    /// next tick. Other ticks are skipped, because the real tool would see nothing new.
     pub polls: Vec<(Poll, Sight)>,
-    /// What parts of the plan wait for of which nothing has come since the last call.
+    /// Cached wake-up conditions of subtasks, such as drains, that have not fired since the previous call.
     pub parts: Vec<Part>,
 }
 
 impl Wait {
-    /// Nothing but answers.
+    /// Waits only for responses to commands.
     pub fn for_answers() -> Wait {
         Wait::default()
     }
-    /// This moment.
+    /// Waits until `alarm`, or until a response arrives.
     pub fn until(alarm: Time) -> Wait {
         Wait { alarm: Some(alarm), ..Wait::default() }
     }
-    /// All polls, those of its parts among them.
+    /// Returns all polling loops, including those in `parts`.
     pub fn looks(&self) -> impl Iterator<Item = (Poll, Sight)> {
         self.polls.iter().copied().chain(self.parts.iter().flat_map(Part::looks))
     }
-    /// Whether anything but an answer or an alarm ends it.
+    /// Whether a cluster change can end this wait, as opposed to only a response or the alarm.
     pub fn polls_anything(&self) -> bool {
         !self.polls.is_empty() || !self.parts.is_empty()
     }
-    /// Whether one of its polls finds any change at all.
+    /// Whether any polling loop watches every kind of change (`Sight::Anything`).
     pub fn looks_at_anything(&self) -> bool {
         self.polls.iter().any(|(_, sight)| *sight == Sight::Anything) || self.parts.iter().any(Part::looks_at_anything)
     }
-    /// The earliest tick, from `from` on, of a poll that finds something new in these changes.
+    /// Returns the earliest tick at or after `from` of any polling loop that `changes` affect.
     pub fn tick(&self, changes: &Changes, from: Time) -> Option<Time> {
         let own = self.polls.iter().filter(|(_, sight)| changes.concern(*sight)).map(|(poll, _)| poll.from(from));
         let parts = self.parts.iter().filter(|part| part.may_find(changes)).filter_map(|part| part.tick(changes, from));
@@ -59,39 +59,39 @@ impl Wait {
     }
 }
 
-/// Why a plan cannot go on yet: a value that a report can print.
+/// Why an actor cannot make progress yet, for reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum NotYet {
-    /// A budget allows no eviction of this pod now.
+    /// A PodDisruptionBudget currently blocks this pod's eviction.
     BudgetSpent {
-        /// The pod.
+        /// The pod that cannot be evicted.
         pod: PodId,
     },
-    /// More than one budget selects this pod; the API refuses its eviction for ever.
+    /// More than one PodDisruptionBudget selects this pod, so the API server always rejects its eviction.
     SeveralBudgets {
-        /// The pod.
+        /// The pod that cannot be evicted.
         pod: PodId,
     },
-    /// A pod is on its way out.
+    /// A pod is still terminating.
     Terminating {
-        /// The pod.
+        /// The terminating pod.
         pod: PodId,
     },
-    /// A check of the cluster fails; the text says on what.
+    /// A health check is failing, for the given reason.
     Gate(String),
     /// An annotation protects a pod or node from the upgrade tool; the text names both.
     Annotation(String),
-    /// The API does not answer.
+    /// The API server is not responding.
     ApiSilent,
-    /// A fixed wait.
+    /// The actor is waiting for a timer.
     Pause,
-    /// All that a part of the plan waits for.
+    /// All the reasons of one subtask, such as a drain.
     Several(Part),
 }
 
 impl NotYet {
-    /// Each single reason.
+    /// Iterates over the individual reasons, flattening `Several`.
     pub fn each(&self) -> impl Iterator<Item = &NotYet> {
         match self {
             NotYet::Several(part) => part.blocked().iter(),
@@ -101,57 +101,58 @@ impl NotYet {
 }
 
 impl Poll {
-    /// Whether a tick falls on `now`.
+    /// Whether a poll is scheduled exactly at `now`.
     pub fn ticks_at(self, now: Time) -> bool {
         now.last_tick(self.phase, self.period) == Some(now)
     }
-    /// The first tick after `now`.
+    /// Returns the first poll time strictly after `now`.
     pub fn after(self, now: Time) -> Time {
         (now + INSTANT).next_tick(self.phase, self.period)
     }
-    /// The first tick at or after `at`; never, if `at` is never.
+    /// Returns the first poll time at or after `at`, or `Time::NEVER` if `at` is `Time::NEVER`.
     pub fn from(self, at: Time) -> Time {
         if at == Time::NEVER { Time::NEVER } else { at.next_tick(self.phase, self.period) }
     }
-    /// How many ticks lie after the first one, up to and including `now`.
+    /// Counts the polls after the first one, up to and including `now`.
     pub fn passed(self, now: Time) -> u64 {
         now.since(self.phase).as_nanos() / self.period.as_nanos().max(1)
     }
 }
 
-/// The wait of a part of a plan, as one of fifty nodes that are drained at once. Cloning shares it.
+/// The wake-up conditions of one subtask of an actor, such as one of many concurrent drains. Clones share the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part(Arc<Held>);
 
-/// What a part waits for, and why; its polls by what they look at, so that one look tells whether a change concerns
-/// them.
+/// A subtask's wake-up conditions and reasons for waiting. Polls are grouped by what they watch, to test quickly
+/// whether a change affects them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Held {
     alarm: Option<Time>,
-    /// Polls for the end of a pod.
+    /// Polls that wait for a particular pod to disappear.
     ends: Vec<(PodId, Poll)>,
-    /// A bit for each of these pods, shared with many others: most pods that end are another part's.
+    /// Bloom-style filter over the pods in `ends`. It quickly rules out most deleted pods, which belong to other
+    /// subtasks.
     sieve: [u64; SIEVE],
-    /// The others, each once.
+    /// All other polls, without duplicates.
     others: Vec<(Poll, Sight)>,
     blocked: Vec<NotYet>,
 }
 
-/// Words of a sieve: the pods of a node fill about a tenth of it.
+/// Size of the pod filter in 64-bit words. One node's pods set about a tenth of its bits.
 const SIEVE: usize = 8;
 
-/// A pod's word in a sieve, and its bit there.
+/// Returns a pod's word index and bit mask in the pod filter.
 fn sifted(pod: PodId) -> (usize, u64) {
     ((pod.0 / u64::BITS) as usize % SIEVE, 1 << (pod.0 % u64::BITS))
 }
 
 impl Held {
-    /// With room for so many pods.
+    /// Creates an empty set of wake-up conditions with capacity for `pods` pods.
     pub(super) fn of(pods: usize) -> Held {
         Held { ends: Vec::with_capacity(pods), blocked: Vec::with_capacity(pods), ..Held::default() }
     }
 
-    /// Waits at most until `at`. [`Time::NEVER`] adds nothing.
+    /// Wakes the actor no later than `at`. [`Time::NEVER`] has no effect.
     #[inline]
     pub(super) fn until(&mut self, at: Time) {
         if at < self.alarm.unwrap_or(Time::NEVER) {
@@ -159,7 +160,7 @@ impl Held {
         }
     }
 
-    /// Waits for a change of what this poll looks at, and then for its next tick.
+    /// Wakes the actor at the first tick of `poll` after a change to the state that `sight` covers.
     #[inline(always)]
     pub(super) fn poll(&mut self, poll: Poll, sight: Sight) {
         match sight {
@@ -176,7 +177,7 @@ impl Held {
         }
     }
 
-    /// Why it waits.
+    /// Records a reason for waiting.
     #[inline(always)]
     pub(super) fn blocked(&mut self, reason: NotYet) {
         self.blocked.push(reason);
@@ -188,42 +189,42 @@ impl Held {
 }
 
 impl Part {
-    /// A part that waits for this, for these reasons.
+    /// Creates a `Part` from wake-up conditions and the reasons for waiting.
     pub fn new(wait: Wait, blocked: Vec<NotYet>) -> Part {
         let mut held = Held { alarm: wait.alarm, blocked, ..Held::default() };
         wait.looks().for_each(|(poll, sight)| held.poll(poll, sight));
         held.shared()
     }
 
-    /// Whether these changes can concern it at all.
+    /// Quick check whether `changes` can affect this subtask. May return false positives.
     #[inline]
     fn may_find(&self, changes: &Changes) -> bool {
         let passes = |(word, bit): (usize, u64)| self.0.sieve[word] & bit != 0;
         changes.api || !self.0.others.is_empty() || changes.ended.iter().any(|pod| passes(sifted(*pod)))
     }
 
-    /// It looks again at this moment in any case.
+    /// Returns the time at which the subtask must run even if nothing has changed.
     pub fn alarm(&self) -> Option<Time> {
         self.0.alarm
     }
 
-    /// Why it waits.
+    /// Returns the reasons why the subtask is waiting.
     pub fn blocked(&self) -> &[NotYet] {
         &self.0.blocked
     }
 
-    /// What it looks at.
+    /// Returns the subtask's polling loops, each with the state that it watches.
     pub fn looks(&self) -> impl Iterator<Item = (Poll, Sight)> {
         let ends = self.0.ends.iter().map(|(pod, poll)| (*poll, Sight::End(*pod)));
         ends.chain(self.0.others.iter().copied())
     }
 
-    /// Whether one of its polls finds any change at all.
+    /// Whether any polling loop watches every kind of change (`Sight::Anything`).
     pub fn looks_at_anything(&self) -> bool {
         self.0.others.iter().any(|(_, sight)| *sight == Sight::Anything)
     }
 
-    /// The earliest tick, from `from` on, of a poll that finds something new in these changes.
+    /// Returns the earliest tick at or after `from` of any polling loop that `changes` affect.
     pub fn tick(&self, changes: &Changes, from: Time) -> Option<Time> {
         if changes.api {
             return self.looks().map(|(poll, _)| poll.from(from)).min();
@@ -232,7 +233,7 @@ impl Part {
         others.chain(changes.ended.iter().filter_map(|pod| self.finds_gone(*pod, from))).min()
     }
 
-    /// The earliest tick, from `from` on, of a poll for the end of this pod.
+    /// Returns the earliest tick at or after `from` of any poll that waits for `pod` to disappear.
     fn finds_gone(&self, pod: PodId, from: Time) -> Option<Time> {
         self.0.ends.iter().filter(|(other, _)| *other == pod).map(|(_, poll)| poll.from(from)).min()
     }
