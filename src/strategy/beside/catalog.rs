@@ -1,10 +1,10 @@
-//! All actors beside the strategy, one line each.
+//! The catalog of background actors that can run alongside the upgrade strategy.
 
 pub use super::entry::BesideEntry;
 use super::{cluster_autoscaler, descheduler, machine_health_check, node_repair, out_of_service, spot};
 use crate::config::nearest;
 
-/// All of them, in the order of the manual.
+/// All background actors, in the order in which the manual lists them.
 pub static CATALOG: &[&BesideEntry] = &[
     &cluster_autoscaler::CLUSTER_AUTOSCALER,
     &descheduler::DESCHEDULER,
@@ -18,20 +18,20 @@ pub static CATALOG: &[&BesideEntry] = &[
     &spot::AZURE_SPOT,
 ];
 
-/// No actor has this name.
+/// The error returned when no background actor has the requested name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown actor `{name}`")]
 pub struct UnknownActor {
-    /// The name that was asked for.
+    /// The requested name.
     pub name: String,
-    /// The name that was probably meant.
+    /// The most similar known name, if one is close.
     pub nearest: Option<&'static str>,
 }
 
-/// The actor of this name.
+/// Looks up a background actor by name.
 ///
 /// # Errors
-/// With a suggestion, when there is none.
+/// Fails if no actor has this name. The error suggests a similar name if there is one.
 pub fn find(name: &str) -> Result<&'static BesideEntry, UnknownActor> {
     let known = CATALOG.iter().find(|actor| actor.entry.name == name);
     known.copied().ok_or_else(|| UnknownActor {

@@ -1,4 +1,4 @@
-//! The cluster autoscaler: more machines for pods that find no room, fewer where little is requested.
+//! The Cluster Autoscaler: adds nodes for unschedulable pods and removes underutilized nodes.
 
 mod settings;
 
@@ -18,44 +18,46 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::{AppSpec, Keeper};
 use crate::world::store::NodeReady;
 
-/// See [`RECORD`].
+/// The `cluster-autoscaler` actor, described in [`RECORD`].
 pub(super) static CLUSTER_AUTOSCALER: BesideEntry =
     BesideEntry { entry: &RECORD, build: |values| Box::new(ClusterAutoscaler::new(values)) };
 
-/// Empty nodes removed at once. Source: --max-scale-down-parallelism, --max-empty-bulk-delete.
+/// Maximum number of nodes removed concurrently; only one of them may be non-empty. Source:
+/// --max-scale-down-parallelism, --max-empty-bulk-delete.
 const EMPTY_AT_ONCE: usize = 10;
-/// From the taint until the machine is deleted. Source: --node-delete-delay-after-taint.
+/// Delay before a tainted and drained node's instance is deleted. Source: --node-delete-delay-after-taint.
 const DELAY_AFTER_TAINT: Span = Span::secs(5);
-/// Wait before an eviction that was refused is tried again. Source: core/scaledown/actuation/drain.go, EvictionRetryTime.
+/// Delay before a blocked eviction is retried. Source: core/scaledown/actuation/drain.go, EvictionRetryTime.
 const EVICTION_RETRY: Span = Span::secs(10);
-/// Time that a pod has to go beyond its grace. Source: the same file, PodEvictionHeadroom.
+/// Extra time allowed for a pod to terminate after its grace period. Source: core/scaledown/actuation/drain.go,
+/// PodEvictionHeadroom.
 const TERMINATION_HEADROOM: Span = Span::secs(30);
-/// A group whose machine did not come is left alone for so long at first, and at most.
-/// Source: --initial-node-group-backoff-duration, --max-node-group-backoff-duration.
+/// Initial and maximum backoff of a node group after a failed scale-up. Source: --initial-node-group-backoff-duration,
+/// --max-node-group-backoff-duration.
 const BACKOFF: (Span, Span) = (Span::mins(5), Span::mins(30));
-/// With more unready nodes than this, and a larger share than that, it stops acting.
-/// Source: --ok-total-unready-count, --max-total-unready-percentage.
+/// The autoscaler stops acting if the unready nodes exceed both this count and this percentage. Source:
+/// --ok-total-unready-count, --max-total-unready-percentage.
 const UNREADY_MAX: (usize, usize) = (3, 45);
 
-/// A machine that was ordered and is not a Ready node yet.
+/// A requested instance that is not a Ready node yet.
 #[derive(Clone, Copy, Debug)]
 struct Ordered {
     pool: PoolId,
     slot: u32,
     at: Time,
-    /// Machines launched before it have ids below this.
+    /// Number of instances launched before the request. The new instance has at least this index.
     from: usize,
 }
 
-/// A node on its way out.
+/// A node that is being scaled down.
 #[derive(Clone, Debug)]
 struct Leaving {
     node: NodeId,
     empty: bool,
     drain: Drain,
-    /// Evictions that are still refused then are given up, and the node with them.
+    /// If an eviction is still blocked at this time, the node's scale-down is abandoned.
     tried_until: Time,
-    /// It is empty, and deleted at this moment.
+    /// When to delete the instance. Set once the drain has finished.
     deleted: Option<Time>,
 }
 
@@ -76,14 +78,14 @@ struct ClusterAutoscaler {
     least_waste: bool,
     numbers: OrderNumbers,
     ordered: Vec<Ordered>,
-    /// Nodes that it could remove, and since when.
+    /// Scale-down candidates, each with the time since which it has been unneeded.
     unneeded: Vec<(NodeId, Time)>,
     leaving: Vec<Leaving>,
-    /// No node is removed before this.
+    /// Scale-down is paused until this time.
     rests_until: Time,
-    /// Groups that are left alone, until when, and how long the next time.
+    /// Node groups in backoff, each with the end of its backoff and the duration of the next one.
     backoff: Vec<(PoolId, Time, Span)>,
-    /// Growths so far; draws are counted by it.
+    /// Number of scale-ups so far, which indexes the expander's random samples.
     choices: u64,
 }
 
@@ -117,7 +119,7 @@ impl ClusterAutoscaler {
         Poll { phase: Time::ZERO, period: self.scan }
     }
 
-    /// Machines of a group that are there or on their way.
+    /// Counts a node pool's instances, including those requested but not launched yet.
     fn size(&self, pool: PoolId, seen: &Reported<'_>) -> u32 {
         let own = |machine: &crate::world::messages::reported::Instance| {
             machine.running && !machine.detached && machine.pool == Some(pool)
@@ -127,7 +129,7 @@ impl ClusterAutoscaler {
         (there + awaited) as u32
     }
 
-    /// Orders that have come, and those that are given up.
+    /// Stops tracking requested instances that are Ready, and abandons those that did not register in time.
     fn settle(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         for order in std::mem::take(&mut self.ordered) {
@@ -166,14 +168,14 @@ impl ClusterAutoscaler {
         self.backoff.iter().any(|(other, until, _)| *other == pool && now < *until)
     }
 
-    /// Nodes as they are, with the machines that are on their way to its groups.
+    /// Returns a scheduling snapshot of the current nodes plus those being provisioned in autoscaled pools.
     fn upcoming(&self, seen: &Reported<'_>) -> Packing {
         let (now, mut packing) = (seen.now, Packing::of(seen));
         for (node, machine) in seen.instances() {
             let Some(pool) = machine.pool.filter(|pool| seen.spec.pools[*pool].size.is_some()) else { continue };
             match seen.node(node).filter(|_| machine.running) {
                 None if machine.running => packing.add(pool, machine.zone, seen),
-                // Registered, and not Ready for the first time yet.
+                // A recently registered node that is not Ready yet counts as upcoming capacity.
                 Some(object) if object.ready == NodeReady::False && now < object.registered + self.provision_time => {
                     packing.will_open(node);
                 }
@@ -186,12 +188,12 @@ impl ClusterAutoscaler {
         packing
     }
 
-    /// Pods that find no room, by app.
+    /// Places the Pending pods in `packing` and returns the workload of each pod that does not fit.
     fn homeless(&self, packing: &mut Packing, seen: &Reported<'_>) -> Vec<AppId> {
-        // A DaemonSet's pod fits its own node or none.
+        // A DaemonSet pod can run only on its own node, so scaling up does not help it.
         let apps = seen.spec.apps.ids().filter(|app| !seen.spec.apps[*app].is_daemon());
         let waiting = apps.flat_map(|app| {
-            // A pod whose volume is on one node's disk fits that node or none, too.
+            // Scaling up does not help a pod that is bound to one node by a local volume.
             let movable = seen.store().pods_of(app).iter().filter(|pod| seen.store().local_volume(**pod).is_none());
             let pods = movable.filter_map(|pod| seen.pod(*pod));
             pods.filter(|pod| pod.node.is_none() && pod.is_live()).map(move |_| app)
@@ -199,7 +201,7 @@ impl ClusterAutoscaler {
         waiting.filter(|app| !packing.place(*app, seen)).collect()
     }
 
-    /// Grows a group for the pods that find no room; whether it did.
+    /// Scales up one node pool for the unschedulable pods. Returns whether it did.
     fn scale_up(&mut self, packing: &Packing, homeless: &[AppId], turn: &mut Turn<'_, '_>) -> bool {
         let (now, seen) = (turn.now(), turn.seen);
         let mut helping: Vec<(PoolId, Vec<u32>, u64)> = Vec::new();
@@ -260,7 +262,7 @@ impl ClusterAutoscaler {
         (0..u32::MAX).find(|slot| !taken(*slot)).unwrap_or(u32::MAX)
     }
 
-    /// Which nodes it could remove now, and since when.
+    /// Updates the scale-down candidates, keeping the time since which each has been unneeded.
     fn find_unneeded(&mut self, packing: &Packing, turn: &Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let mut packing = packing.clone();
@@ -287,7 +289,8 @@ impl ClusterAutoscaler {
         if keeper(node, seen).is_some() || (self.skip_critical && self.has_system_pod(node, seen)) {
             return false;
         }
-        // The FAQ's "types of pods that can prevent CA from removing a node". `safe-to-evict` overrides them.
+        // See "types of pods that can prevent CA from removing a node" in the autoscaler FAQ. `safe-to-evict` overrides
+        // these rules.
         let fixed = |asked: &AppSpec| asked.volume.is_some_and(|volume| volume.on_node);
         let keeps = |asked: &AppSpec| asked.local_data || asked.keeper == Keeper::Nobody || fixed(asked);
         let is_safe =
@@ -301,8 +304,8 @@ impl ClusterAutoscaler {
         low || unready
     }
 
-    /// Whether a system pod keeps it off: one that no budget covers, and that was created not long ago. Source:
-    /// simulator/drainability/rules/system/rule.go.
+    /// Whether a system pod blocks the node's scale-down: one that has no PodDisruptionBudget and is younger than
+    /// `system_pod_timeout`. Source: simulator/drainability/rules/system/rule.go.
     fn has_system_pod(&self, node: NodeId, seen: &Reported<'_>) -> bool {
         let pods = seen.pods_on(node).iter().filter(|pod| !seen.is_of_daemon_set(**pod));
         pods.filter_map(|pod| seen.pod(*pod)).any(|pod| {
@@ -315,14 +318,14 @@ impl ClusterAutoscaler {
         })
     }
 
-    /// When a node may go that it could remove since then.
+    /// Returns the earliest time at which a node that has been unneeded since `since` may be removed.
     fn due(&self, node: NodeId, since: Time, seen: &Reported<'_>) -> Time {
         let unready = seen.node(node).is_some_and(|object| object.ready != NodeReady::True);
         let wait = if unready { self.unready_time } else { self.unneeded_time };
         (since + wait).max(self.rests_until)
     }
 
-    /// Removes what may go: empty nodes together, another one at a time.
+    /// Starts removing the candidates that are due: empty nodes in parallel, other nodes one at a time.
     fn scale_down(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         for (node, since) in self.unneeded.clone() {
@@ -339,7 +342,7 @@ impl ClusterAutoscaler {
             let how = DrainSettings {
                 retry: EVICTION_RETRY,
                 timeout: Some(self.eviction_time + longest.min(self.grace_max) + TERMINATION_HEADROOM),
-                // A shorter grace than the pods', where one asks for too long.
+                // Override the grace period only if a pod's own exceeds the maximum.
                 grace: (longest > self.grace_max).then_some(self.grace_max),
                 ..DrainSettings::new()
             };
@@ -356,7 +359,7 @@ impl ClusterAutoscaler {
         }
     }
 
-    /// Nodes on their way out go on.
+    /// Advances the drains and deletions of the nodes being scaled down.
     fn step_leaving(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         for mut leaving in std::mem::take(&mut self.leaving) {
@@ -398,7 +401,7 @@ impl ClusterAutoscaler {
         }
     }
 
-    /// Too many nodes are not Ready: it keeps its hands off.
+    /// Whether so many nodes are not Ready that the autoscaler stops acting.
     fn is_unhealthy(seen: &Reported<'_>) -> bool {
         let nodes = seen.instances().filter_map(|(node, machine)| seen.node(node).filter(|_| machine.running));
         let (mut all, mut unready) = (0, 0);
@@ -451,7 +454,7 @@ impl ClusterAutoscaler {
 }
 
 impl Ordered {
-    /// Its machine, once it was launched.
+    /// Returns the requested instance once it has been launched.
     fn machine(&self, seen: &Reported<'_>) -> Option<NodeId> {
         let takes = |node: &NodeId| {
             let machine = seen.instance(*node);
@@ -461,8 +464,8 @@ impl Ordered {
     }
 }
 
-/// What a group's new machines would leave idle of CPU and of memory with these pods, in parts of a million each,
-/// together. Source: expander/waste/waste.go.
+/// Returns the least-waste score of placing `pods` on `machines` new nodes: the unused fractions of CPU and memory,
+/// summed, in parts per million. Source: expander/waste/waste.go.
 fn idle(pool: PoolId, machines: usize, pods: &[AppId], seen: &Reported<'_>) -> u64 {
     const WHOLE: u64 = 1_000_000;
     let share = |offered: u32, asked: fn(&AppSpec) -> u32| {

@@ -1,4 +1,4 @@
-//! The descheduler: evicts pods that the scheduler would put elsewhere today.
+//! The descheduler: evicts pods so that the scheduler rebalances them across nodes.
 
 use super::entry::BesideEntry;
 use super::packing::Packing;
@@ -13,7 +13,7 @@ use crate::world::messages::reported::{Reported, Sight};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{Keeper, Spread};
 
-/// See [`RECORD`].
+/// The `descheduler` actor, described in [`RECORD`].
 pub(super) static DESCHEDULER: BesideEntry =
     BesideEntry { entry: &RECORD, build: |values| Box::new(Descheduler::new(values)) };
 
@@ -104,7 +104,7 @@ impl Descheduler {
         Poll { phase: Time::ZERO + phase, period: self.interval }
     }
 
-    /// One run: whom it would evict, in order.
+    /// Runs one descheduling cycle and returns the pods to evict, in order.
     fn run(&self, seen: &Reported<'_>) -> Vec<PodId> {
         let mut victims = Vec::new();
         if self.duplicates {
@@ -119,8 +119,8 @@ impl Descheduler {
         victims
     }
 
-    /// LowNodeUtilization: from overused nodes, the fullest first, until each is below the target or the underused ones
-    /// have taken up to it. Source: plugins/nodeutilization.
+    /// The LowNodeUtilization plugin: selects pods from overutilized nodes, fullest first, until each is below the
+    /// target or the underutilized nodes would reach it. Source: plugins/nodeutilization.
     fn overused(&self, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
         let packing = Packing::of(seen);
         let shares = |node: NodeId| {
@@ -142,7 +142,7 @@ impl Descheduler {
             return;
         }
         high.sort_by_key(|(node, used)| (std::cmp::Reverse(*used), *node));
-        // In thousandths of a node's CPU, memory and pods that the underused ones may still take.
+        // CPU, memory and pod capacity that the underutilized nodes can still absorb, in thousandths of a node.
         let mut free = [0_i64; 3];
         for node in &low {
             for (free, share) in free.iter_mut().zip(shares(*node)) {
@@ -165,7 +165,7 @@ impl Descheduler {
     }
 }
 
-/// What a pod requests of its node's CPU, memory and pods, in thousandths.
+/// Returns the share of a node's CPU, memory and pod capacity that `pod` requests, in thousandths.
 fn share_of(pod: PodId, node: NodeId, seen: &Reported<'_>) -> [i64; 3] {
     let app = &seen.spec.apps[seen.store().pods().app(pod)];
     let Some(pool) = seen.instance(node).pool else { return [0; 3] };
@@ -174,7 +174,7 @@ fn share_of(pod: PodId, node: NodeId, seen: &Reported<'_>) -> [i64; 3] {
     [share(app.cpu, pool.cpu), share(app.memory, pool.memory), share(1, pool.max_pods)]
 }
 
-/// Pods of a node that it may evict: live, neither critical nor a DaemonSet's, not chosen already.
+/// Returns the live pods on `node` that the descheduler may evict, excluding those already in `chosen`.
 fn evictable(node: NodeId, chosen: &[PodId], seen: &Reported<'_>) -> Vec<PodId> {
     let may = |pod: &PodId| {
         let object = seen.pod(*pod).filter(|object| object.is_live());
@@ -183,8 +183,8 @@ fn evictable(node: NodeId, chosen: &[PodId], seen: &Reported<'_>) -> Vec<PodId> 
     seen.pods_on(node).iter().copied().filter(may).collect()
 }
 
-/// RemoveDuplicates: of an app's pods on one node those beyond the fair share of the nodes that could take them.
-/// Source: plugins/removeduplicates.
+/// The RemoveDuplicates plugin: selects a workload's pods that exceed an even share on any one node. Source:
+/// plugins/removeduplicates.
 fn duplicates(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
     if !may_be_evicted(app, seen) || seen.store().pods_of(app).len() < 2 {
         return;
@@ -210,8 +210,8 @@ fn duplicates(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
     victims.extend(more);
 }
 
-/// RemovePodsViolatingTopologySpreadConstraint: from the largest domain to the smallest until the skew holds.
-/// Source: plugins/removepodsviolatingtopologyspreadconstraint.
+/// The RemovePodsViolatingTopologySpreadConstraint plugin: selects pods to move from the largest topology domain to the
+/// smallest until maxSkew is met. Source: plugins/removepodsviolatingtopologyspreadconstraint.
 fn skewed(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
     let (skew, by_zone) = match seen.spec.apps[app].spread {
         Spread::Zones(skew) => (skew as usize, true),
@@ -252,14 +252,14 @@ fn skewed(app: AppId, seen: &Reported<'_>, victims: &mut Vec<PodId>) {
     }
 }
 
-/// Whether its evictor touches an app's pods: not those without an owner, or with local storage.
-/// Source: pkg/framework/plugins/defaultevictor.
+/// Whether the default evictor may evict a workload's pods. It skips critical pods, DaemonSet pods, pods with local
+/// storage and pods without an owner. Source: pkg/framework/plugins/defaultevictor.
 fn may_be_evicted(app: AppId, seen: &Reported<'_>) -> bool {
     let asked = &seen.spec.apps[app];
     !asked.critical && !asked.is_daemon() && !asked.local_data && asked.keeper != Keeper::Nobody
 }
 
-/// A zone, or one host in it.
+/// A topology domain: a zone, or one node in that zone.
 type Domain = (ZoneId, Option<NodeId>);
 
 fn in_pool(app: AppId, node: NodeId, seen: &Reported<'_>) -> bool {
@@ -284,7 +284,7 @@ impl Actor for Descheduler {
                 turn.give(Command::Evict { pod, grace: None });
             }
         }
-        // Refused evictions are not tried again; whether the next run finds anything new depends on what has changed.
+        // Blocked evictions are not retried. A later cycle is only simulated if the cluster has changed.
         turn.poll(ticks, Sight::Anything);
         if seen.now == Time::ZERO {
             turn.until(ticks.after(seen.now));

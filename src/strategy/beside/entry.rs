@@ -1,13 +1,13 @@
-//! What an actor beside the strategy is: its record.
+//! The catalog entry that defines a background actor.
 
 use crate::config::{Entry, Values};
 use crate::strategy::actor::Actor;
 
-/// An actor that scenarios can name.
+/// A background actor, such as an autoscaler, that a scenario can select by name.
 #[derive(Debug)]
 pub struct BesideEntry {
-    /// Its name, description and settings.
+    /// The actor's name, description and settings.
     pub entry: &'static Entry,
-    /// The actor with these settings, before its first call.
+    /// Builds the actor from the values of its settings.
     pub build: fn(&Values) -> Box<dyn Actor>,
 }

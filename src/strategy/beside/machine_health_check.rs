@@ -1,4 +1,4 @@
-//! MachineHealthCheck of Cluster API: machines whose nodes are not Ready, or never came, are deleted and made anew.
+//! Cluster API's MachineHealthCheck: replaces Machines whose nodes are not Ready or never joined the cluster.
 
 use super::entry::BesideEntry;
 use super::node_repair::NodeRepair;
@@ -6,7 +6,7 @@ use super::setting;
 use crate::base::Span;
 use crate::config::{Entry, Kind, Setting};
 
-/// See [`RECORD`].
+/// The `machine-health-check` actor, described in [`RECORD`].
 pub(super) static MACHINE_HEALTH_CHECK: BesideEntry =
     BesideEntry { entry: &RECORD, build: |values| Box::new(NodeRepair::of_machines(values)) };
 

@@ -1,5 +1,5 @@
-//! Actors beside the strategy: what else changes machines and evicts pods while an upgrade runs, and knows nothing of
-//! it. Each kind is one file with its record; [`CATALOG`] lists them. Each has its own API client and its own state.
+//! Background actors, such as autoscalers and node auto-repair, that change nodes and evict pods during an upgrade
+//! without being aware of it. [`CATALOG`] lists them. Each has its own API client and state.
 
 pub mod catalog;
 mod cluster_autoscaler;
@@ -18,7 +18,7 @@ pub use entry::BesideEntry;
 
 use crate::config::{Kind, Setting};
 
-/// A setting.
+/// Defines a setting that has no unit label.
 const fn setting(
     key: &'static str,
     kind: Kind,

@@ -1,4 +1,5 @@
-//! Node auto-repair of managed offers: a node that is not Ready for too long is rebooted, reimaged or replaced.
+//! Node auto-repair in managed Kubernetes services: reboots, reimages or replaces a node that has been NotReady for too
+//! long.
 
 use super::entry::BesideEntry;
 use super::setting;
@@ -13,10 +14,10 @@ use crate::world::messages::disturbance::MasterProcess;
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::NodeReady;
 
-/// GKE.
+/// The `gke-auto-repair` actor: drains and replaces an unhealthy node.
 pub(super) static GKE_AUTO_REPAIR: BesideEntry =
     BesideEntry { entry: &GKE, build: |values| Box::new(NodeRepair::new(values, &[Cure::Drain, Cure::Replace])) };
-/// AKS.
+/// The `aks-auto-repair` actor: reboots, then reimages, then replaces an unhealthy node.
 pub(super) static AKS_AUTO_REPAIR: BesideEntry = BesideEntry {
     entry: &AKS,
     build: |values| {
@@ -24,7 +25,7 @@ pub(super) static AKS_AUTO_REPAIR: BesideEntry = BesideEntry {
         Box::new(NodeRepair { rounds: AKS_ROUNDS, ..repair })
     },
 };
-/// EKS.
+/// The `eks-auto-repair` actor: drains and replaces an unhealthy node.
 pub(super) static EKS_AUTO_REPAIR: BesideEntry =
     BesideEntry { entry: &EKS, build: |values| Box::new(NodeRepair::new(values, &[Cure::Drain, Cure::Replace])) };
 
@@ -67,11 +68,13 @@ const MOST: &str = "Repairs stop while more than this fraction of a node group i
 const AT_ONCE: &str = "Maximum number of nodes repaired at the same time.";
 const BETWEEN: &str = "How long to wait for a repair action to take effect before trying the next one.";
 const COUNT: Kind = Kind::Count { min: 1, max: 100_000 };
-/// How often AKS goes through its cures for a node that stays unhealthy. Source: AKS documentation, node-auto-repair.
+/// Maximum number of times that AKS runs its repair sequence on a node that stays unhealthy. Source: AKS documentation,
+/// node-auto-repair.
 const AKS_ROUNDS: usize = 3;
-/// Ours: these tools watch nodes; a look each 10 s is as near as their conditions are exact.
+/// Polling interval for node health. Estimate: the real tools use a watch, but node conditions are only accurate to
+/// about 10 s.
 const LOOK: Span = Span::secs(10);
-/// Groups up to this size are repaired however many are unhealthy. Source: EKS user guide.
+/// Node groups up to this size are repaired no matter how many of their nodes are unhealthy. Source: EKS user guide.
 const SMALL_GROUP: usize = 5;
 
 static GKE_SETTINGS: [Setting; 5] = [
@@ -148,16 +151,16 @@ static EKS_SETTINGS: [Setting; 5] = [
     },
 ];
 
-/// What is done to a node.
+/// A repair action for an unhealthy node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cure {
-    /// Its pods are evicted.
+    /// Cordons and drains the node.
     Drain,
-    /// Its machine reboots.
+    /// Reboots the instance.
     Reboot,
-    /// Its machine is wiped.
+    /// Wipes the instance and boots it from its image.
     Reimage,
-    /// Its machine is deleted; its group launches another.
+    /// Terminates the instance; its node group launches a replacement.
     Replace,
 }
 
@@ -165,34 +168,35 @@ pub(super) enum Cure {
 #[derive(Clone, Debug)]
 struct Patient {
     node: NodeId,
-    /// Which cure comes next.
+    /// Index of the next repair action in `cures`.
     next: usize,
     drain: Option<Drain>,
-    /// The last cure was begun at this moment.
+    /// When the most recent repair action started.
     since: Time,
 }
 
-/// Looks after nodes by their Ready conditions.
+/// An actor that repairs nodes based on their Ready condition.
 #[derive(Clone, Debug)]
 pub(super) struct NodeRepair {
     cures: &'static [Cure],
     unhealthy_after: Span,
-    /// A machine that is no node by then is unhealthy, too.
+    /// Time after which an instance that has not registered as a node counts as unhealthy. `None` disables this check.
     startup: Option<Span>,
     drain: DrainSettings,
     between: Span,
     max_unhealthy: Ratio,
-    /// Groups up to this size are repaired however many are unhealthy.
+    /// Node groups up to this size are repaired no matter how many of their nodes are unhealthy.
     small: usize,
     at_once: usize,
     masters: bool,
     numbers: OrderNumbers,
     patients: Vec<Patient>,
-    /// How often all cures are tried on a place whose machines do not get Ready.
+    /// Maximum number of times that the repair sequence runs for a slot whose instances never become Ready.
     rounds: usize,
-    /// Places whose machines were replaced, once for each time, and have not been Ready since.
+    /// Slots (pool and slot number) that have not had a Ready node since their instance was replaced, with one entry
+    /// per replacement.
     replaced: Vec<(Option<PoolId>, u32)>,
-    /// Machines without a node, and since when they are known.
+    /// Instances that have not registered as nodes, each with the time it was first seen.
     unborn: Vec<(NodeId, Time)>,
 }
 
@@ -217,7 +221,8 @@ impl NodeRepair {
         }
     }
 
-    /// Cluster API's: machines that never become nodes count, too, and masters if they are asked for.
+    /// Creates a Cluster API MachineHealthCheck, which also repairs instances that never register and, optionally,
+    /// control-plane nodes.
     pub(super) fn of_machines(values: &Values) -> NodeRepair {
         let timeout = Some(values.span("node_drain_timeout")).filter(|timeout| !timeout.is_zero());
         NodeRepair {
@@ -242,7 +247,7 @@ impl NodeRepair {
         Poll { phase: Time::ZERO, period: LOOK }
     }
 
-    /// Since when a machine is unhealthy, and when it will have been so for long enough; `None`: it is well.
+    /// Returns when an unhealthy instance becomes due for repair, or `None` if it is not considered unhealthy.
     fn due(&self, node: NodeId, seen: &Reported<'_>) -> Option<Time> {
         match seen.node(node) {
             Some(object) if object.ready == NodeReady::True => None,
@@ -275,7 +280,7 @@ impl NodeRepair {
         }
     }
 
-    /// Whether so many of its group are unhealthy that nothing is repaired.
+    /// Whether so many nodes in this node's group are unhealthy that repairs are suspended.
     fn is_short_circuited(&self, node: NodeId, seen: &Reported<'_>) -> bool {
         let pool = seen.instance(node).pool;
         let group: Vec<NodeId> = self.watched(seen).filter(|other| seen.instance(*other).pool == pool).collect();
@@ -284,8 +289,9 @@ impl NodeRepair {
         group.len() > self.small && unhealthy as f64 > most
     }
 
-    /// Whether a master may be made anew: one at a time, and etcd's other members must have a majority without it.
-    /// Source: cluster-api `controlplane/kubeadm`, `canSafelyRemoveEtcdMember`, `checkRetryLimits`.
+    /// Whether a control-plane node may be replaced: no other one is under repair, and a majority of the remaining etcd
+    /// members are healthy. Source: cluster-api `controlplane/kubeadm`, `canSafelyRemoveEtcdMember`,
+    /// `checkRetryLimits`.
     fn spares(&self, master: MasterId, seen: &Reported<'_>) -> bool {
         let others = || seen.members.members().filter(|member| *member != master);
         let healthy = others().filter(|member| seen.static_pod(*member, MasterProcess::Etcd).ready).count();
@@ -323,7 +329,7 @@ impl NodeRepair {
         }
     }
 
-    /// The next that is done to a node; whether it stays under repair.
+    /// Advances a node's repair. Returns whether the node is still under repair.
     fn goes_on(&mut self, patient: &mut Patient, turn: &mut Turn<'_, '_>) -> bool {
         let (now, node) = (turn.now(), patient.node);
         loop {
@@ -337,9 +343,9 @@ impl NodeRepair {
                 }
                 patient.drain = None;
             } else if self.due(node, turn.seen).is_none() {
-                // Rebooted or reimaged, it is well; one that was drained goes all the same.
+                // A node that has recovered needs no further repair, unless it was drained.
                 if patient.next > 0 && self.cures[patient.next - 1] == Cure::Drain {
-                    // It goes on below.
+                    // A drained node is replaced anyway, so fall through to the next action.
                 } else {
                     return false;
                 }
@@ -365,7 +371,7 @@ impl NodeRepair {
                 Cure::Replace => {
                     turn.give(Command::Terminate(node));
                     self.replaced.push(place(node, turn.seen));
-                    // It is under repair until it is gone.
+                    // The node stays under repair until its instance is gone.
                     return true;
                 }
             }
@@ -394,7 +400,7 @@ impl NodeRepair {
     }
 }
 
-/// A machine's place, which the one after it takes.
+/// Returns an instance's pool and slot number, which its replacement inherits.
 fn place(node: NodeId, seen: &Reported<'_>) -> (Option<PoolId>, u32) {
     let machine = seen.instance(node);
     (machine.pool, machine.slot)

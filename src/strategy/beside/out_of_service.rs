@@ -1,4 +1,4 @@
-//! Somebody who says of a dead machine that it is off for good, so that its pods and volumes need not wait for it.
+//! Applies the out-of-service taint to a dead node, so that its pods and volumes can move without waiting for it.
 
 use super::entry::BesideEntry;
 use super::setting;
@@ -10,7 +10,7 @@ use crate::world::messages::command::{Answer, Command};
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::{NodeObject, NodeReady};
 
-/// See [`RECORD`].
+/// The `out-of-service` actor, described in [`RECORD`].
 pub(super) static OUT_OF_SERVICE: BesideEntry =
     BesideEntry { entry: &RECORD, build: |values| Box::new(OutOfService::new(values)) };
 
@@ -28,7 +28,7 @@ static RECORD: Entry = Entry {
 
 const DOC: &str = "Kubernetes documentation, Non-graceful node shutdown handling";
 const SPAN: Kind = Kind::Duration { min: Span::ZERO, max: Span::mins(24 * 60) };
-/// Ours: whoever watches nodes looks about so often.
+/// Polling interval for node health. Estimate.
 const LOOK: Span = Span::secs(10);
 
 static SETTINGS: [Setting; 1] = [setting(
@@ -50,7 +50,7 @@ impl OutOfService {
         OutOfService { unhealthy_after: values.span("unhealthy_after"), numbers: OrderNumbers::default() }
     }
 
-    /// When the node is to get the taint; `None` while it is Ready, and where it has it.
+    /// Returns when the node is due to be tainted, or `None` if it is Ready or already tainted.
     fn due(&self, object: &NodeObject) -> Option<Time> {
         (object.ready != NodeReady::True && !object.out_of_service).then(|| object.ready_since + self.unhealthy_after)
     }

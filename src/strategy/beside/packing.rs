@@ -1,36 +1,36 @@
-//! Where pods would find room: the scheduler's filters, as actors outside of the cluster run them over what the API
-//! shows. Filters alone: whether a pod fits, not where the scheduler would put it.
+//! Simulated scheduling for actors such as the autoscaler: runs the scheduler's filters on the reported cluster state.
+//! There is no scoring, so this tells whether a pod fits, not where the scheduler would place it.
 
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::reported::Reported;
 use crate::world::spec::{Capacity, Census, PodCount, PodFilter, Site, Spec};
 use crate::world::store::NodeReady;
 
-/// A node, or a machine that will be one.
+/// The free capacity and the pods of one existing or upcoming node.
 #[derive(Clone, Debug)]
 pub(super) struct Room {
-    /// `None`: a machine that is not there yet.
+    /// `None` for an upcoming node that has not registered yet.
     pub(super) node: Option<NodeId>,
     pool: Option<PoolId>,
     zone: ZoneId,
     capacity: Capacity,
-    /// Room for requests: millicores, MiB, pods.
+    /// Unrequested CPU in millicores. The next two fields are unrequested memory in MiB and free pod slots.
     cpu: u32,
     memory: u32,
     pods: u32,
-    /// Ready, not cordoned, not tainted.
+    /// Whether the node is schedulable: Ready, not cordoned and not tainted.
     open: bool,
-    /// Pods by app, those that terminate left out.
+    /// Number of pods of each workload, excluding terminating pods.
     apps: Vec<(AppId, u32)>,
 }
 
-/// All nodes and what stands on them.
+/// A snapshot of all nodes and their pods, for simulated scheduling.
 #[derive(Clone, Debug)]
 pub(super) struct Packing {
     pub(super) rooms: Vec<Room>,
 }
 
-/// How much of all is not free, in parts of `whole`.
+/// Returns the used fraction of a resource, given its free and total amounts, scaled so that `whole` means fully used.
 fn share((free, all): (u32, u32), whole: u64) -> u32 {
     let used = u64::from(all - free.min(all)) * whole;
     used.checked_div(u64::from(all)).unwrap_or(0) as u32
@@ -65,19 +65,19 @@ impl Room {
         }
     }
 
-    /// The larger of the shares of CPU and memory that are requested, in parts of a thousand.
+    /// Returns the node's utilization in thousandths: the larger of its requested CPU and memory fractions.
     pub(super) fn used(&self) -> u32 {
         let Capacity { cpu, memory, .. } = self.capacity;
         share((self.cpu, cpu), 1000).max(share((self.memory, memory), 1000))
     }
 
-    /// Shares of CPU, memory and pods that are requested, in percent.
+    /// Returns the node's requested CPU, memory and pod count as percentages of its capacity.
     pub(super) fn shares(&self) -> [u32; 3] {
         let Capacity { cpu, memory, pods } = self.capacity;
         [share((self.cpu, cpu), 100), share((self.memory, memory), 100), share((self.pods, pods), 100)]
     }
 
-    /// Whether it takes new pods.
+    /// Whether new pods can be scheduled on the node.
     pub(super) fn is_open(&self) -> bool {
         self.open
     }
@@ -100,7 +100,7 @@ impl Census for &Packing {
 }
 
 impl Packing {
-    /// As the API shows it now.
+    /// Takes a snapshot of the nodes and pods that the API server currently reports.
     pub(super) fn of(seen: &Reported<'_>) -> Packing {
         let mut rooms = Vec::new();
         for (node, machine) in seen.instances() {
@@ -116,24 +116,24 @@ impl Packing {
         Packing { rooms }
     }
 
-    /// A machine more, empty.
+    /// Adds an empty upcoming node in the given pool and zone.
     pub(super) fn add(&mut self, pool: PoolId, zone: ZoneId, seen: &Reported<'_>) {
         self.rooms.push(Room::empty(None, Some(pool), zone, seen));
     }
 
-    /// A node that will take pods before long.
+    /// Marks a node as schedulable because it is expected to become Ready soon.
     pub(super) fn will_open(&mut self, node: NodeId) {
         self.rooms.iter_mut().filter(|room| room.node == Some(node)).for_each(|room| room.open = true);
     }
 
-    /// Finds room for a pod of this app and takes it; whether there was any.
+    /// Places a pod of `app` on the first node where it fits. Returns false if there is none.
     pub(super) fn place(&mut self, app: AppId, seen: &Reported<'_>) -> bool {
         let Some(at) = self.find(app, None, seen) else { return false };
         self.rooms[at].take(app, true, seen.spec);
         true
     }
 
-    /// Whether a pod of this app would find room elsewhere than on this node.
+    /// Whether a pod of `app` fits on a node other than `node`.
     pub(super) fn fits_elsewhere(&self, app: AppId, node: NodeId, seen: &Reported<'_>) -> bool {
         self.find(app, Some(node), seen).is_some()
     }
@@ -154,7 +154,8 @@ impl Packing {
         })
     }
 
-    /// Whether all pods of a node would find room elsewhere; if so, they are there from now on and it is closed.
+    /// Whether all of `pods` fit on nodes other than `node`. If so, moves them in the snapshot and marks `node`
+    /// unschedulable.
     pub(super) fn empty(&mut self, node: NodeId, pods: &[AppId], seen: &Reported<'_>) -> bool {
         let mut tried = self.clone();
         let Some(room) = tried.rooms.iter_mut().find(|room| room.node == Some(node)) else { return false };
@@ -167,7 +168,7 @@ impl Packing {
     }
 }
 
-/// Pods of a node that have to go elsewhere if it goes: their apps. Those of DaemonSets go with it.
+/// Returns the workload of each pod that must be rescheduled if `node` is removed. DaemonSet pods are excluded.
 pub(super) fn pods_to_move(node: NodeId, seen: &Reported<'_>) -> Vec<AppId> {
     let live = |pod: &PodId| seen.pod(*pod).filter(|object| object.is_live()).map(|object| object.app);
     seen.pods_on(node).iter().filter_map(live).filter(|app| !seen.spec.apps[*app].is_daemon()).collect()

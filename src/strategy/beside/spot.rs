@@ -1,4 +1,5 @@
-//! Spot machines that their cloud takes back: a notice, and then the machine is gone, drained or not.
+//! Spot instance interruptions: the cloud provider gives notice and then terminates the instance, whether or not it was
+//! drained.
 
 use super::entry::BesideEntry;
 use super::setting;
@@ -12,13 +13,13 @@ use crate::world::messages::command::{Answer, Command};
 use crate::world::messages::reported::Reported;
 use crate::world::purpose::Purpose;
 
-/// AWS.
+/// The `ec2-spot` actor: Amazon EC2 Spot interruptions.
 pub(super) static EC2_SPOT: BesideEntry =
     BesideEntry { entry: &EC2, build: |values| Box::new(Interruptions::new(values)) };
-/// Google.
+/// The `gce-spot` actor: Compute Engine Spot VM preemptions.
 pub(super) static GCE_SPOT: BesideEntry =
     BesideEntry { entry: &GCE, build: |values| Box::new(Interruptions::new(values)) };
-/// Azure.
+/// The `azure-spot` actor: Azure Spot VM evictions.
 pub(super) static AZURE_SPOT: BesideEntry =
     BesideEntry { entry: &AZURE, build: |values| Box::new(Interruptions::new(values)) };
 
@@ -84,7 +85,7 @@ const fn settings(notice: (&'static str, &'static str), handled: &'static str) -
     ]
 }
 
-/// A machine that has its notice.
+/// An instance that has received an interruption notice.
 #[derive(Clone, Debug)]
 struct Taken {
     node: NodeId,
@@ -98,7 +99,7 @@ struct Interruptions {
     every: Span,
     notice: Span,
     handled: bool,
-    /// Notices so far: the ordinal of their draws.
+    /// Number of notices so far, which indexes the random samples that pick the nodes.
     count: u64,
     taken: Vec<Taken>,
     numbers: OrderNumbers,
@@ -117,7 +118,7 @@ impl Interruptions {
         }
     }
 
-    /// A machine gets its notice.
+    /// Sends an interruption notice to a random worker and schedules the next notice.
     fn notify(&mut self, turn: &mut Turn<'_, '_>) {
         let (now, seen) = (turn.now(), turn.seen);
         let upgraded = |node: &NodeId| seen.instance(*node).pool.is_some_and(|pool| seen.spec.pools[pool].upgrade);
@@ -140,7 +141,7 @@ impl Interruptions {
         self.taken.push(Taken { node, until: now + self.notice, drain });
     }
 
-    /// Drains go on until the notice is over.
+    /// Advances the drains, and terminates each instance whose notice period has ended.
     fn take(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         for mut taken in std::mem::take(&mut self.taken) {

@@ -1,4 +1,4 @@
-//! Each actor on a small stage.
+//! Tests of the background actors in the strategy test harness.
 
 use super::*;
 use crate::base::{Span, Time};
@@ -8,7 +8,8 @@ use crate::world::ids::PoolId;
 use crate::world::spec::Spec;
 use crate::world::store::{Change, NodeReady};
 
-/// One master and so many workers, of which an autoscaler may make 1 to 5; a pod of web asks for 1500 of 4000 m.
+/// Returns a spec with one control-plane node and `workers` workers, autoscaled between 1 and 5. Each `web` pod
+/// requests 1500m of a node's 4000m CPU.
 fn scaled(workers: u32) -> Spec {
     let mut spec = spec(1, workers);
     spec.pools[PoolId(0)].size = Some((1, 5));
@@ -33,7 +34,7 @@ fn every_entry_is_sound_and_builds_from_its_defaults() {
     assert_eq!(find("cluster-autoscaller").expect_err("no such name").nearest, Some("cluster-autoscaler"));
 }
 
-/// Source: cluster-autoscaler FAQ: --scan-interval 10 s; a pod that fits nowhere grows a group.
+/// Source: cluster-autoscaler FAQ: --scan-interval is 10 s, and an unschedulable pod triggers a scale-up.
 #[test]
 fn the_autoscaler_grows_a_group_at_its_next_scan_for_a_pod_that_finds_no_room() {
     let mut stage = Stage::new(scaled(1), actor("cluster-autoscaler"));
@@ -47,7 +48,8 @@ fn the_autoscaler_grows_a_group_at_its_next_scan_for_a_pod_that_finds_no_room() 
     assert_eq!(stage.times("order grow workers by place 3"), 0, "one is enough, and it is on its way");
 }
 
-/// Source: the same: --scale-down-unneeded-time 10 min, utilisation below one half, the pods must fit elsewhere.
+/// Source: cluster-autoscaler FAQ: --scale-down-unneeded-time is 10 min, utilization must be below 50%, and the pods
+/// must fit elsewhere.
 #[test]
 fn the_autoscaler_removes_a_node_that_nobody_needed_for_ten_minutes() {
     let mut stage = Stage::new(scaled(3), actor("cluster-autoscaler"));
@@ -55,7 +57,7 @@ fn the_autoscaler_removes_a_node_that_nobody_needed_for_ten_minutes() {
     stage.pod_on("workers-2");
     stage.allow(3);
     stage.run_until(secs(3600));
-    // One after the other: the first empty one at once, then the node whose pod fits beside the other's.
+    // The empty node is removed as soon as it is due, and then one node whose pod fits on the remaining node.
     assert_eq!(
         stage.when("order retire workers-3").map(|at| at.secs_f64() as u64 / 10),
         Some(60),
@@ -77,7 +79,7 @@ fn the_autoscaler_leaves_a_node_whose_pods_fit_nowhere_else() {
     assert_eq!(stage.log, [], "{}", stage.transcript());
 }
 
-/// Source: autoscaler simulator/drainability/rules/pdb/rule.go: not enough pod disruption budget to move the pod.
+/// Source: autoscaler simulator/drainability/rules/pdb/rule.go: "not enough pod disruption budget to move" the pod.
 #[test]
 fn the_autoscaler_leaves_a_node_whose_pod_a_budget_keeps() {
     let mut stage = Stage::new(scaled(2), actor("cluster-autoscaler"));
@@ -87,14 +89,15 @@ fn the_autoscaler_leaves_a_node_whose_pod_a_budget_keeps() {
     assert_eq!(stage.log, [], "{}", stage.transcript());
 }
 
-/// Source: the same: a budget that refuses for two minutes keeps the node; 3 min of rest after a failure.
+/// Source: cluster-autoscaler FAQ: scale-down fails if a PDB blocks an eviction for two minutes, and then pauses for 3
+/// min.
 #[test]
 fn the_autoscaler_gives_a_node_up_whose_budget_refuses_for_two_minutes() {
     let mut stage = Stage::new(scaled(2), actor("cluster-autoscaler"));
     stage.pod_on("workers-1");
     stage.pod_on("workers-2");
     stage.allow(1);
-    // Spent by somebody else between its look and its eviction.
+    // Another client uses up the PDB's allowed disruption between the autoscaler's check and its eviction.
     stage.at(Time::ZERO + Span::millis(600_005), |stage| stage.allow(0));
     stage.run_until(secs(800));
     let transcript = stage.transcript();
@@ -200,6 +203,6 @@ fn a_machine_health_check_replaces_machines_that_never_become_nodes() {
     stage.at(secs(10), |stage| stage.ready(stage.named("workers-1"), NodeReady::False));
     stage.run_until(Time::ZERO + Span::mins(40));
     let replaced = stage.log.iter().filter(|(_, line)| line.starts_with("order terminate")).count();
-    // The sick one after 5 min; its successor after 10 min more, and that one's.
+    // The unhealthy node is replaced after 5 min, and each replacement after another 10 min.
     assert!(replaced >= 3, "{}", stage.transcript());
 }
