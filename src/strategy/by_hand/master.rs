@@ -1,4 +1,4 @@
-//! One master's turn: its four processes stopped, down for a time, started; a pause.
+//! Restarts one control-plane node: stops its four processes, waits, starts them again and pauses.
 
 use super::Settings;
 use crate::base::{Id, Span, Time};
@@ -11,41 +11,41 @@ use crate::world::messages::disturbance::{MasterProcess, Signal};
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::Sight;
 
-/// In the order in which they are stopped: clients before their servers.
+/// The control-plane processes in stop order: clients before their servers.
 const PROCESSES: [MasterProcess; 4] =
     [MasterProcess::ControllerManager, MasterProcess::Scheduler, MasterProcess::ApiServer, MasterProcess::Etcd];
-/// So many of them are clients of the last.
+/// Number of entries in `PROCESSES` that are stopped before etcd.
 const BEFORE_ETCD: usize = PROCESSES.len() - 1;
 
-/// A master whose turn it is.
+/// The state machine that restarts or upgrades one control-plane node.
 #[derive(Clone, Debug)]
 pub(super) struct MasterTurn {
     master: MasterId,
     node: NodeId,
-    /// Whether its machine gets another version; then its kubelet is restarted, too.
+    /// Whether the node's version changes, in which case its kubelet is restarted too.
     upgraded: bool,
-    /// When the first of its processes was stopped.
+    /// When the node's first process was stopped.
     stopped: Time,
-    /// The command under way.
+    /// Startup delay of the current shell command.
     launch: Launch,
     stage: Stage,
 }
 
-/// Time between two looks whether a process has exited. Ours.
+/// Polling interval while waiting for processes to exit. Estimate.
 const EXIT_POLL: Span = Span::millis(50);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Begin,
-    /// So many processes are stopped.
+    /// Stopping the processes; this many have been signaled so far.
     Stop(usize),
-    /// So many have been told to stop, at this moment the last; they are waited for.
+    /// Waiting for the first `stopped` processes to exit. The last was signaled at `since`.
     Exit {
         stopped: usize,
         since: Time,
     },
     Down,
-    /// So many processes are started.
+    /// Starting the processes; this many have been started so far.
     Start(usize),
     Pause {
         until: Time,
@@ -65,7 +65,7 @@ impl MasterTurn {
         }
     }
 
-    /// Goes as far as it can now; whether it is over.
+    /// Advances the restart as far as possible. Returns whether it has finished.
     pub(super) fn step(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> bool {
         while let Some(stage) = self.next(settings, turn) {
             self.stage = stage;
@@ -73,7 +73,7 @@ impl MasterTurn {
         self.stage == Stage::Over
     }
 
-    /// The next stage, if it is reached now.
+    /// Returns the next stage, or `None` if the script has to wait.
     fn next(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Stage> {
         let (now, unit) = (turn.now(), Unit::Node(self.node));
         Some(match self.stage {
@@ -132,19 +132,19 @@ impl MasterTurn {
         })
     }
 
-    /// Which of the first so many processes have not exited yet.
+    /// Returns those of the first `stopped` processes that are still running.
     fn running<'t>(&self, stopped: usize, turn: &'t Turn<'_, '_>) -> impl Iterator<Item = MasterProcess> + use<'t> {
         let pods = turn.seen.static_pods[self.master.index()];
         PROCESSES[..stopped].iter().copied().filter(move |process| pods[*process as usize].runs)
     }
 
-    /// Nothing while a command is on its way.
+    /// Returns `None` until the current shell command's startup delay has passed.
     fn launched(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<()> {
         self.launch.is_through(settings.command_time, turn).then_some(())
     }
 
-    /// Starts one more of the processes, the last that was stopped first. What is new is installed before, and the
-    /// kubelet follows the last.
+    /// Starts the next process, in reverse stop order. In an upgrade, installs the new version before the first process
+    /// and starts the kubelet after the last.
     fn start(&self, started: usize, turn: &mut Turn<'_, '_>) {
         let (master, node) = (self.master, self.node);
         let (first, last) = (started == 0, started + 1 == PROCESSES.len());
@@ -157,7 +157,7 @@ impl MasterTurn {
         }
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&self, settings: &Settings, turn: &mut Turn<'_, '_>) {
         if self.launch.arm(turn) {
             return;

@@ -1,8 +1,8 @@
-//! An operator's script that restarts every component where it is: masters in turn, then workers in turn.
+//! An operator's script that restarts every component in place, one node at a time: control-plane nodes first, then
+//! workers.
 //!
-//! Where the version after is another, its packages are installed while the processes are down: an upgrade in place.
-//! Containers outlive their kubelet and their runtime. The script stops at the first command that fails, as `set -e`
-//! makes it.
+//! If the target version differs, the script installs it while the processes are stopped. Containers keep running
+//! without their kubelet and container runtime. The script exits at the first failed command, as with `set -e`.
 
 mod master;
 mod worker;
@@ -22,7 +22,7 @@ use crate::world::messages::reported::Reported;
 use master::MasterTurn;
 use worker::WorkerTurn;
 
-/// The script.
+/// The `by-hand` strategy.
 pub static BY_HAND: StrategyEntry = StrategyEntry {
     entry: &ENTRY,
     build: |values| Box::new(ByHand::of(values)),
@@ -138,26 +138,27 @@ static SETTINGS: [Setting; 17] = [
     ),
 ];
 
-/// The settings, as both halves read them.
+/// The script's parsed settings, for both control-plane nodes and workers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Settings {
     start: Span,
-    /// From each command's start until its first request or signal.
+    /// Startup delay of each shell command, until its first request or signal.
     command_time: Dist,
     signal: Signal,
     master_down: Span,
-    /// How long its processes may take to exit; zero: nobody waits.
+    /// How long control-plane processes may take to exit before they are killed. With zero the script neither waits nor
+    /// kills them.
     master_exit: Span,
     etcd_last: bool,
     master_pause: Span,
-    /// `None`: workers are not drained.
+    /// Drain settings, or `None` if workers are not drained.
     drain: Option<DrainSettings>,
     worker_down: Span,
     service_start: Span,
     worker_pause: Span,
 }
 
-/// The script under way.
+/// The actor that runs the script.
 #[derive(Clone, Debug)]
 struct ByHand {
     settings: Settings,
@@ -170,7 +171,7 @@ struct ByHand {
 #[derive(Clone, Debug)]
 enum Stage {
     Before,
-    /// The turns to come, the one under way last.
+    /// Processing the remaining nodes, which are in reverse order: the last is the current one.
     Walking(Vec<MachineTurn>),
     Over,
 }
@@ -229,7 +230,8 @@ impl ByHand {
         ByHand { settings, masters, workers, numbers: OrderNumbers::default(), stage: Stage::Before }
     }
 
-    /// The machines of the script as they are now, the last first: masters by place, then each pool's by place.
+    /// Lists the nodes to process, reversed for use as a stack: control-plane nodes by slot, then each pool's workers
+    /// by slot.
     fn turns(&self, seen: &Reported<'_>) -> Vec<MachineTurn> {
         let mut machines: Vec<_> = seen.instances().filter(|(_, machine)| machine.running).collect();
         machines.sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));

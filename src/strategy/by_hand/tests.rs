@@ -4,7 +4,7 @@ use crate::config::{Diagnostics, Reader, Sources, parse};
 use crate::strategy::stage::{Stage as Scene, secs, spec};
 use crate::world::store::NodeReady;
 
-/// The script with these settings, as TOML.
+/// Builds the `by-hand` actor from TOML settings. `command_time` defaults to zero.
 fn script(settings: &str) -> Box<dyn Actor> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let settings = match settings.contains("command_time") {
@@ -20,7 +20,7 @@ fn script(settings: &str) -> Box<dyn Actor> {
     (BY_HAND.build)(&values)
 }
 
-/// Three masters and two workers whose versions stay as they are.
+/// Sets up three control-plane nodes and two workers, with no version change.
 fn scene(settings: &str) -> Scene {
     let mut spec = spec(3, 2);
     spec.control_plane.to = spec.control_plane.from;
@@ -53,7 +53,7 @@ fn a_worker_is_drained_stopped_started_in_order_and_uncordoned() {
     scene.allow(1);
     scene.run_until(secs(1_000));
     let at = |line: &str| scene.when(line).unwrap_or_else(|| panic!("{line} in:\n{}", scene.transcript()));
-    // Cordon and eviction take 10 ms each; the pod is gone 12 s later, at a whole second of the look at it.
+    // The cordon and the eviction take 10 ms each. The pod is gone 12 s later, exactly at one of the drain's polls.
     let stopped = Time::ZERO + Span::millis(72_020);
     assert_eq!(at("order stop Proxy of workers-1"), stopped);
     assert_eq!(at("order stop Kubelet of workers-1"), stopped);
@@ -76,7 +76,7 @@ fn a_node_that_is_not_ready_is_looked_at_every_second() {
         scene.ready(node, NodeReady::True);
     });
     scene.run_until(secs(1_000));
-    // Down at 60 s, looked at from 68 s on, found at 71 s, then 2 s of pause.
+    // Stopped at 60 s, polled from 68 s, found Ready at 71 s, then a 2 s pause.
     assert_eq!(scene.when("order stop Kubelet of workers-2"), Some(secs(73)), "{}", scene.transcript());
     assert_eq!(scene.times("order uncordon workers-1"), 0);
 }

@@ -1,4 +1,4 @@
-//! One worker's turn: drained, its processes stopped, down for a time, started, Ready, uncordoned; a pause.
+//! Restarts one worker: drains it, stops its processes, waits, starts them, waits for Ready, uncordons it and pauses.
 
 use super::Settings;
 use crate::base::{Span, Time};
@@ -12,19 +12,20 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::Sight;
 use crate::world::store::NodeReady;
 
-/// Time between two looks at a node that is to be Ready; the first look is at once. Ours.
+/// Polling interval while waiting for the node to be Ready. The first check is immediate. Estimate.
 const READY_POLL: Span = Span::secs(1);
 
-/// What is stopped, in order; `None` is the container runtime, whose containers run on: nothing here notices.
+/// A worker's processes in stop order. `None` is the container runtime; stopping it has no simulated effect, because
+/// its containers keep running.
 const STOPPED: [Option<NodeProcess>; 3] = [Some(NodeProcess::Proxy), Some(NodeProcess::Kubelet), None];
 
-/// A worker whose turn it is.
+/// The state machine that restarts or upgrades one worker.
 #[derive(Clone, Debug)]
 pub(super) struct WorkerTurn {
     node: NodeId,
     label: String,
     phase: Option<StepPhase>,
-    /// The command under way.
+    /// Startup delay of the current shell command.
     launch: Launch,
     stage: Stage,
 }
@@ -33,14 +34,14 @@ pub(super) struct WorkerTurn {
 enum Stage {
     Begin,
     Drain(Drain),
-    /// So many of [`STOPPED`] are.
+    /// Stopping the processes; this many entries of [`STOPPED`] are done.
     Stop(usize),
-    /// A fixed wait.
+    /// Waiting until `at`, then continuing with `then`.
     Until {
         at: Time,
         then: Then,
     },
-    /// It is looked at whether the node is Ready.
+    /// Polling until the node is Ready.
     Ready {
         looks: Poll,
     },
@@ -50,23 +51,23 @@ enum Stage {
     Over,
 }
 
-/// What follows a fixed wait.
+/// The action that follows a fixed wait in a worker's restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Then {
-    /// All was down; the runtime is started.
+    /// Installs the new version, if any, and starts the container runtime.
     Runtime,
-    /// The runtime is up; the kubelet is started.
+    /// Starts the kubelet.
     Kubelet,
-    /// The kubelet is up; kube-proxy is started.
+    /// Starts kube-proxy.
     Proxy,
-    /// All is up; the node is looked at.
+    /// Starts polling for the node to be Ready.
     Look,
-    /// The pause is over.
+    /// Finishes this worker.
     Over,
 }
 
 impl Then {
-    /// Whether a command is given then: a process is started, the node looked at.
+    /// Whether the action runs a shell command and therefore has a startup delay.
     fn is_command(self) -> bool {
         match self {
             Then::Runtime | Then::Kubelet | Then::Proxy | Then::Look => true,
@@ -80,7 +81,7 @@ impl WorkerTurn {
         WorkerTurn { node, label, phase: None, launch: Launch::default(), stage: Stage::Begin }
     }
 
-    /// Goes as far as it can now; how it ended, if it has.
+    /// Advances the worker's restart as far as possible. Returns the result once it has finished.
     pub(super) fn step(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
         loop {
             match self.next(settings, turn) {
@@ -98,7 +99,7 @@ impl WorkerTurn {
         }
     }
 
-    /// The next stage, if it is reached now, or why the script fails.
+    /// Returns the next stage or the script's error, or `None` if the script has to wait.
     fn next(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Result<Stage, String>> {
         let (now, ready) = (turn.now(), self.is_ready(turn));
         let stage = match &mut self.stage {
@@ -160,7 +161,7 @@ impl WorkerTurn {
         Some(Ok(stage))
     }
 
-    /// A fixed wait is over.
+    /// Performs the action `then` after a fixed wait and returns the next stage.
     fn waited(&self, then: Then, settings: &Settings, turn: &mut Turn<'_, '_>) -> Stage {
         let start = |process| Command::StartNodeProcess { node: self.node, process };
         let at = turn.now() + settings.service_start;
@@ -182,7 +183,7 @@ impl WorkerTurn {
         }
     }
 
-    /// Stops the next process, if its command has come so far.
+    /// Stops the next process once its shell command's startup delay has passed, and returns the next stage.
     fn stop(&mut self, stopped: usize, settings: &Settings, turn: &mut Turn<'_, '_>) -> Option<Stage> {
         self.enter(Some(StepPhase::Transition), turn);
         let Some(process) = STOPPED.get(stopped) else {
@@ -204,12 +205,13 @@ impl WorkerTurn {
         }
     }
 
-    /// What the API says: a kubelet that was away for less than the grace leaves its node Ready all the while.
+    /// Whether the API server reports the node as Ready. The node stays Ready if its kubelet is down for less than the
+    /// node monitor grace period.
     fn is_ready(&self, turn: &Turn<'_, '_>) -> bool {
         turn.seen.api.is_ok() && turn.seen.node(self.node).is_some_and(|node| node.ready == NodeReady::True)
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&self, turn: &mut Turn<'_, '_>) {
         if self.launch.arm(turn) {
             return;
@@ -223,7 +225,7 @@ impl WorkerTurn {
             Stage::Ready { looks } => {
                 turn.blocked(NotYet::Gate(format!("node {} is not Ready", self.label)));
                 turn.poll(*looks, Sight::Machines);
-                // A change between two looks is not told again.
+                // A change already seen between two polls is not notified again, so set a timer for the next poll.
                 if self.is_ready(turn) {
                     turn.until(looks.after(turn.now()));
                 }
