@@ -1,8 +1,8 @@
-//! What the metrics say of a new version's pods, and the verdict over several measurements.
+//! Rollout analysis: measures the metrics of a new version's pods and combines several measurements into a verdict.
 //!
-//! A measurement counts the requests that the version's pods have answered in a window before it, and how many of them
-//! with an error: a Poisson and a binomial count from the rates that hold now, which is the window's if the weights
-//! have stood for that long. What never reached a pod is in no metric of it.
+//! A measurement samples how many requests those pods served in the preceding window (Poisson) and how many of them
+//! failed (binomial). It uses the current rates, which is accurate if the traffic weights were constant during the
+//! window. Requests that never reached a pod are not counted.
 
 use crate::base::{Name, Span, Time};
 use crate::config::quantity::LONGEST;
@@ -11,29 +11,29 @@ use crate::strategy::turn::Turn;
 use crate::world::ids::{AppId, SetId};
 use crate::world::purpose::Purpose;
 
-/// What a measurement must show.
+/// The thresholds that a measurement must meet.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Bounds {
-    /// Most errors, as a share of the requests.
+    /// Maximum error rate, as a fraction of requests.
     pub errors: f64,
-    /// Longest 99th percentile of the latency; zero: it is not looked at.
+    /// Maximum p99 latency. Zero disables the check.
     pub p99: Span,
-    /// The window that the query looks back over.
+    /// The time range that each metric query covers.
     pub window: Span,
 }
 
-/// What a measurement shows.
+/// The result of one measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Finding {
-    /// Within the bounds.
+    /// All thresholds were met.
     Passed,
-    /// Beyond one of them.
+    /// A threshold was exceeded.
     Failed,
-    /// The pods have answered nothing.
+    /// The pods served no requests.
     NoData,
 }
 
-/// `window`.
+/// The `window` setting: the time range of each metric query.
 pub const WINDOW: Setting = Setting {
     key: "window",
     about: "Time range that each metric query of a rollout analysis covers.",
@@ -44,7 +44,7 @@ pub const WINDOW: Setting = Setting {
              docs/features/analysis.md uses [5m], which is longer than most of its steps",
 };
 
-/// `max_errors`; tools differ in its default.
+/// The `max_errors` setting: the highest acceptable error rate. Some tools override its default.
 pub const MAX_ERRORS: Setting = Setting {
     key: "max_errors",
     about: "Highest error rate that passes a measurement, as a fraction of the requests to the new version.",
@@ -54,7 +54,7 @@ pub const MAX_ERRORS: Setting = Setting {
     source: "argo-rollouts docs/features/analysis.md: successCondition result[0] >= 0.95",
 };
 
-/// `max_p99`.
+/// The `max_p99` setting: the highest acceptable p99 latency.
 pub const MAX_P99: Setting = Setting {
     key: "max_p99",
     about: "Highest p99 latency of the new version that passes a measurement; 0s disables the latency check.",
@@ -65,7 +65,7 @@ pub const MAX_P99: Setting = Setting {
 };
 
 impl Bounds {
-    /// From the settings above.
+    /// Reads the thresholds from the `max_errors`, `max_p99` and `window` settings.
     pub fn of(values: &Values) -> Bounds {
         Bounds {
             errors: values.ratio("max_errors").as_f64(),
@@ -74,7 +74,8 @@ impl Bounds {
         }
     }
 
-    /// One measurement, the `ordinal`th of this rollout.
+    /// Measures the pods of ReplicaSet `set`. `name` and `ordinal`, the measurement's number within the rollout, select
+    /// the random sample.
     pub fn measure(&self, app: AppId, name: Name, set: SetId, ordinal: u64, turn: &Turn<'_, '_>) -> Finding {
         let Some(served) = turn.seen.served_by(app, set) else { return Finding::NoData };
         let mut draw = turn.seen.draw(Purpose::Analysis, name, ordinal);
@@ -88,26 +89,27 @@ impl Bounds {
     }
 }
 
-/// How a series of measurements ends. Source: argo-rollouts `analysis/analysis.go`, `assessMetricStatus`.
+/// The configuration of an analysis, which is a series of measurements. Source: argo-rollouts `analysis/analysis.go`,
+/// `assessMetricStatus`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Series {
-    /// What each must show.
+    /// The thresholds that each measurement must meet.
     pub bounds: Bounds,
-    /// Measurements; one if there is no interval.
+    /// Number of measurements. Only one is taken if `interval` is zero.
     pub count: u32,
-    /// Time between two of them.
+    /// Interval between measurements.
     pub interval: Span,
-    /// More failed ones than this fail the series.
+    /// The analysis fails when more than this many measurements have failed.
     pub failure_limit: u32,
-    /// More measurements in a row without data than this are an error.
+    /// The analysis fails when more than this many consecutive measurements return no data.
     pub error_limit: u32,
 }
 
-/// What is wrong with the settings of a series.
+/// Validates the settings of an analysis.
 ///
 /// # Errors
-/// When measurements would follow one another without time between them. Source: argo-rollouts
-/// `utils/analysis/helpers.go`, `ValidateMetric`: more than one measurement needs an interval.
+/// Fails if `interval` is positive but below one second. Source: argo-rollouts `utils/analysis/helpers.go`,
+/// `ValidateMetric`: more than one measurement needs an interval.
 pub fn series_check(values: &Values) -> Result<(), String> {
     let interval = values.span("interval");
     if !interval.is_zero() && interval < SHORTEST_INTERVAL {
@@ -116,13 +118,13 @@ pub fn series_check(values: &Values) -> Result<(), String> {
     Ok(())
 }
 
-/// Shortest time between two measurements. Ours: queries look back over whole seconds.
+/// Minimum interval between measurements. Our choice, because query windows are whole seconds.
 const SHORTEST_INTERVAL: Span = Span::secs(1);
-/// A measurement without data is made again after this long. Source: argo-rollouts `analysis.go`,
+/// Delay before a measurement that returned no data is retried. Source: argo-rollouts `analysis.go`,
 /// `DefaultErrorRetryInterval`.
 const ERROR_RETRY: Span = Span::secs(10);
 
-/// A series under way.
+/// An analysis in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Running {
     next: Time,
@@ -131,24 +133,25 @@ pub struct Running {
     errors: u32,
 }
 
-/// What a series has come to.
+/// The status of an analysis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It goes on; the next measurement is at this time.
+    /// Still running; the next measurement is due at this time.
     Open(Time),
-    /// Passed.
+    /// The analysis succeeded.
     Passed,
-    /// Failed.
+    /// Too many measurements failed or returned no data.
     Failed,
 }
 
 impl Running {
-    /// Begins now.
+    /// Starts an analysis whose first measurement is due at `now`.
     pub fn new(now: Time) -> Running {
         Running { next: now, made: 0, failed: 0, errors: 0 }
     }
 
-    /// Measures if it is time; `endless`: a series beside the steps, that ends with them.
+    /// Takes a measurement if one is due and returns the analysis status. An `endless` (background) analysis can fail,
+    /// but never finishes successfully.
     pub fn look(
         &mut self,
         series: &Series,

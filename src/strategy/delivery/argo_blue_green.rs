@@ -1,4 +1,5 @@
-//! Blue-green: the new version stands beside the old one at full scale, and the Service's selector is switched.
+//! Blue-green rollout: the new version runs at full scale next to the old one, and then the Service's selector is
+//! switched.
 //!
 //! Source: argo-rollouts `rollout/bluegreen.go`, docs/features/bluegreen.md.
 
@@ -21,7 +22,7 @@ use crate::world::messages::fact::RolloutStage;
 use crate::world::messages::reported::Reported;
 use crate::world::store::Delivery;
 
-/// `argo-blue-green`.
+/// The `argo-blue-green` rollout tool.
 pub static ARGO_BLUE_GREEN: DeliveryEntry = DeliveryEntry {
     entry: &ENTRY,
     check: series_check,
@@ -46,7 +47,6 @@ static ENTRY: Entry = Entry {
     sources: &[BLUE_GREEN, "argo-rollouts rollout/bluegreen.go"],
 };
 
-/// `auto_promotion`.
 pub(super) const AUTO_PROMOTION: Setting = Setting {
     key: "auto_promotion",
     about: "Whether the new version is promoted automatically (autoPromotionEnabled). If false, the rollout waits \
@@ -56,7 +56,6 @@ pub(super) const AUTO_PROMOTION: Setting = Setting {
     unit: "",
     source: BLUE_GREEN,
 };
-/// `auto_promotion_after`.
 pub(super) const AUTO_PROMOTION_AFTER: Setting = Setting {
     key: "auto_promotion_after",
     about: "How long the new version must be available before traffic is switched to it (autoPromotionSeconds).",
@@ -65,7 +64,6 @@ pub(super) const AUTO_PROMOTION_AFTER: Setting = Setting {
     unit: "",
     source: BLUE_GREEN,
 };
-/// `post_analysis`.
 pub(super) const POST_ANALYSIS: Setting = Setting {
     key: "post_analysis",
     about: "Whether to analyze the new version after the switch, and switch back if the analysis fails \
@@ -109,18 +107,19 @@ struct Settings {
 enum Stage {
     Idle,
     Creating,
-    /// The new set comes up; how many of its pods were last seen available, and when it made progress last.
+    /// The new ReplicaSet is scaling up. Holds its last observed number of available pods and the time of its last
+    /// progress.
     Rising(u32, Time),
-    /// It is available, since when.
+    /// The new ReplicaSet has been fully available since this time and awaits promotion.
     Standing(Time),
-    /// The selector was switched then.
+    /// The Service's selector was switched to the new ReplicaSet at this time.
     Switched(Time),
-    /// Switched back, or never switched.
+    /// The rollout was aborted at this time; the Service selects the old ReplicaSet.
     Aborted(Time),
     Done,
 }
 
-/// The actor, of the two tools that switch a selector.
+/// The actor behind both `argo-blue-green` and `service-switch`.
 #[derive(Clone, Debug)]
 pub(super) struct BlueGreen {
     asked: Asked,
@@ -172,7 +171,7 @@ impl BlueGreen {
         count(self.asked.app, self.green, Span::ZERO, turn.seen).0
     }
 
-    /// One look; whether it goes on at once.
+    /// Runs one reconcile step. Returns whether another should follow immediately.
     fn look(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         match self.stage {
             Stage::Idle => self.begin(turn),
@@ -212,7 +211,7 @@ impl BlueGreen {
         let deployment = turn.seen.store().deployments().now(self.asked.app);
         self.blue = deployment.sets[0];
         let template = deployment.template + 1;
-        // The active Service selects the old set's pods only, before there are others.
+        // Pin the active Service to the old ReplicaSet before any new pods exist.
         self.deliver(Delivery::Select(Some(self.blue)));
         self.deliver(Delivery::Create { template });
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Began, 0));
@@ -222,7 +221,8 @@ impl BlueGreen {
 
     fn rises(&mut self, (seen, since): (u32, Time), turn: &mut Turn<'_, '_>) -> bool {
         let green = self.green_is(turn);
-        // Source: argo-rollouts `utils/conditions/conditions.go`, `RolloutProgressing`.
+        // A newly available pod resets the progress deadline. Source: argo-rollouts `utils/conditions/conditions.go`,
+        // `RolloutProgressing`.
         let since = if green.available > seen { turn.now() } else { since };
         self.stage = Stage::Rising(green.available, since);
         if green.available >= green.spec {

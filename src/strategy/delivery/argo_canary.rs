@@ -1,4 +1,4 @@
-//! Argo Rollouts' canary: steps of weight, pause, analysis and scale, with a traffic router or by counts of pods.
+//! Argo Rollouts canary: weight, pause, analysis and scale steps. Traffic is split by a router or by pod counts.
 
 use super::analysis::{Running, Series, Verdict, series_check};
 use super::argo_settings::{ENTRY, series};
@@ -16,7 +16,7 @@ use crate::world::messages::fact::RolloutStage;
 use crate::world::messages::reported::Reported;
 use crate::world::store::Delivery;
 
-/// `argo-canary`.
+/// The `argo-canary` rollout tool.
 pub static ARGO_CANARY: DeliveryEntry = DeliveryEntry {
     entry: &ENTRY,
     check,
@@ -35,7 +35,7 @@ fn check(values: &Values) -> Result<(), String> {
     series_check(values)
 }
 
-/// What is set.
+/// The canary rollout's parsed settings.
 #[derive(Clone, Debug)]
 struct Settings {
     steps: Vec<Step>,
@@ -52,22 +52,22 @@ struct Settings {
     min_ready: Span,
 }
 
-/// How far it has come.
+/// The state of a canary rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// No new version yet.
+    /// The rollout has not started yet.
     Idle,
-    /// Its ReplicaSet is being created.
+    /// The canary ReplicaSet is being created.
     Creating,
-    /// At a step, since when.
+    /// Running the step with this index, since the given time.
     At(usize, Time),
-    /// All steps are done.
+    /// All steps are done, and the canary is being scaled to take all traffic.
     Promoting,
-    /// The router has left the old set.
+    /// The router stopped sending traffic to the old ReplicaSet at this time.
     Left(Time),
-    /// Aborted; the weight went back then.
+    /// The rollout was aborted at this time.
     Aborted(Time),
-    /// Nothing is left to do.
+    /// The rollout has finished.
     Done,
 }
 
@@ -81,20 +81,21 @@ struct Canary {
     stage: Stage,
     stable: SetId,
     canary: SetId,
-    /// The weight wanted of the canary, and what the router has.
+    /// The canary's desired and currently applied traffic weights, in percent.
     weight: (u32, u32),
-    /// A count set apart from the weight.
+    /// Canary replica count from a `scale` step, which overrides the count derived from the weight.
     scale: Option<u32>,
     running: Option<Running>,
     background: Option<Running>,
     measured: u64,
-    /// When it made progress last, and what the sets were then.
+    /// The last observed progress, for the progress deadline.
     progress: Progress,
     late: bool,
 }
 
-/// What the deadline runs from. Source: argo-rollouts `utils/conditions/conditions.go`, `RolloutProgressing`: more
-/// pods of the new set, fewer of the old; a pause stops the clock (Paused, Resumed).
+/// The time and replica counts of a rollout's last progress, from which the progress deadline runs. Progress is more
+/// available new pods or fewer old pods; a pause stops the clock (Paused, Resumed). Source: argo-rollouts
+/// `utils/conditions/conditions.go`, `RolloutProgressing`.
 #[derive(Clone, Copy, Debug)]
 struct Progress {
     at: Time,
@@ -102,11 +103,11 @@ struct Progress {
     stable: u32,
 }
 
-/// What one look has come to.
+/// What to do after one reconcile step.
 enum Next {
-    /// Goes on at once.
+    /// Reconcile again immediately.
     Again,
-    /// Waits for what was put down.
+    /// Wait for the registered wake-up conditions.
     Wait,
 }
 
@@ -158,13 +159,14 @@ impl Canary {
         (canary, stable)
     }
 
-    /// How many pods more than asked for there may be, and how many fewer, without a router.
+    /// Resolves maxSurge and maxUnavailable to pod counts, for a rollout without a traffic router. If both are zero,
+    /// one pod may be unavailable.
     fn posts(&self, replicas: u32) -> (u32, u32) {
         let posts = (self.is.surge.of_rounding_up(replicas), self.is.unavailable.of_rounding_down(replicas));
         if posts == (0, 0) { (0, 1) } else { posts }
     }
 
-    /// What is wanted of both sets at the present weight.
+    /// Returns the desired canary and stable replica counts for the current weight.
     fn wanted(&self, replicas: u32) -> (u32, u32) {
         let share = |percent: u32| (u64::from(replicas) * u64::from(percent)).div_ceil(100) as u32;
         match self.is.router {
@@ -176,7 +178,8 @@ impl Canary {
         }
     }
 
-    /// Moves both sets towards what is wanted; whether they are there, the canary's pods available.
+    /// Scales the canary and stable ReplicaSets one step towards `wanted`. Returns true once both match and the
+    /// canary's pods are available.
     fn scaled(&mut self, wanted: (u32, u32), turn: &mut Turn<'_, '_>) -> bool {
         let replicas = self.replicas(turn);
         let (canary, stable) = self.counts(turn);
@@ -185,7 +188,7 @@ impl Canary {
         }
         (self.progress.available, self.progress.stable) = (canary.available, stable.spec);
         let posts = match self.is.router {
-            // With a router the sets are scaled each for itself.
+            // With a traffic router, the ReplicaSets scale independently, so use limits that never bind.
             true => (wanted.0 + replicas, replicas),
             false => self.posts(replicas),
         };
@@ -296,7 +299,7 @@ impl Canary {
         Next::Again
     }
 
-    /// The analysis beside the steps.
+    /// Runs the background analysis, if enabled. Returns `Some` if it aborted the rollout.
     fn watch_beside(&mut self, turn: &mut Turn<'_, '_>) -> Option<Next> {
         if !self.is.background || self.weight.1 == 0 {
             return None;
@@ -313,7 +316,7 @@ impl Canary {
         None
     }
 
-    /// Pods are missing; the deadline runs.
+    /// Waits for pods to become available, and handles the expiry of the progress deadline.
     fn waits_for_pods(&mut self, turn: &mut Turn<'_, '_>) -> Next {
         let due = self.progress.at + self.is.deadline;
         if turn.now() < due {
@@ -384,13 +387,14 @@ impl Canary {
         }
     }
 
-    /// Whether the stable set has shrunk, so that it cannot take all requests at once.
+    /// Whether an abort must return traffic gradually, because `dynamicStableScale` shrinks the stable ReplicaSet.
     fn comes_back_by_pods(&self) -> bool {
         self.is.router && self.is.dynamic_stable
     }
 
-    /// An abort gives the stable set weight as its pods become available; the canary's go as its weight does. Source:
-    /// argo-rollouts `rollout/trafficrouting.go`, `reconcileTrafficRouting`; docs/features/scaledown-aborted-rs.md.
+    /// After an abort, shifts traffic back as stable pods become available, and scales the canary down with its weight.
+    /// Source: argo-rollouts `rollout/trafficrouting.go`, `reconcileTrafficRouting`;
+    /// docs/features/scaledown-aborted-rs.md.
     fn comes_back(&mut self, turn: &mut Turn<'_, '_>) -> Next {
         let replicas = self.replicas(turn).max(1);
         let available = self.counts(turn).1.available.min(replicas);
@@ -407,7 +411,7 @@ impl Canary {
         Next::Wait
     }
 
-    /// Brings the sets to their last counts, and ends.
+    /// Scales the canary and stable ReplicaSets to their final counts, then ends the rollout with the result `how`.
     fn finish(&mut self, wanted: (u32, u32), how: Result<(), String>, turn: &mut Turn<'_, '_>) -> Next {
         if !self.scaled(wanted, turn) {
             return Next::Wait;

@@ -6,7 +6,7 @@ use crate::config::quantity::LONGEST;
 use crate::config::{Entry, Kind, Setting, Values};
 
 const SPEC: &str = "argo-rollouts docs/features/specification.md";
-/// The specification says 1 of both; the code is right.
+/// Citation for the maxSurge and maxUnavailable defaults. Argo's specification gives 1 for both, but its code uses 25%.
 const DEFAULTS: &str = "argo-rollouts utils/defaults/defaults.go: DefaultMaxSurge, DefaultMaxUnavailable";
 const ANALYSIS: &str = "argo-rollouts docs/features/analysis.md";
 
@@ -37,10 +37,8 @@ const fn flag(key: &'static str, default: &'static str, about: &'static str, sou
     Setting { key, about, kind: Kind::Bool, default, unit: "", source }
 }
 
-/// `interval` of a series.
 pub(super) const INTERVAL: Setting =
     span("interval", "\"0s\"", "Time between analysis measurements; 0s means a single measurement.", ANALYSIS);
-/// `count` of a series.
 pub(super) const COUNT: Setting = Setting {
     key: "count",
     about: "Number of measurements in each analysis, if `interval` is not 0s.",
@@ -49,7 +47,6 @@ pub(super) const COUNT: Setting = Setting {
     unit: "measurements",
     source: "argo-rollouts docs/features/analysis.md: the examples use count 5; the field has no default",
 };
-/// `failure_limit` of a series.
 pub(super) const FAILURE_LIMIT: Setting = Setting {
     key: "failure_limit",
     about: "The analysis fails when more than this many measurements have failed (failureLimit).",
@@ -58,7 +55,6 @@ pub(super) const FAILURE_LIMIT: Setting = Setting {
     unit: "measurements",
     source: ANALYSIS,
 };
-/// `error_limit` of a series.
 pub(super) const ERROR_LIMIT: Setting = Setting {
     key: "error_limit",
     about: "The analysis fails when more than this many consecutive measurements return no data \
@@ -68,28 +64,24 @@ pub(super) const ERROR_LIMIT: Setting = Setting {
     unit: "measurements",
     source: ANALYSIS,
 };
-/// `scale_down_delay`.
 pub(super) const SCALE_DOWN_DELAY: Setting = span(
     "scale_down_delay",
     "\"30s\"",
     "How long the old ReplicaSet keeps running after traffic has moved to the new one (scaleDownDelaySeconds).",
     SPEC,
 );
-/// `abort_scale_down_delay`.
 pub(super) const ABORT_SCALE_DOWN_DELAY: Setting = span(
     "abort_scale_down_delay",
     "\"30s\"",
     "How long the new ReplicaSet keeps running after an abort (abortScaleDownDelaySeconds); 0s keeps it indefinitely.",
     SPEC,
 );
-/// `progress_deadline`.
 pub(super) const PROGRESS_DEADLINE: Setting = span(
     "progress_deadline",
     "\"10m\"",
     "The rollout becomes Degraded after this long without progress (progressDeadlineSeconds).",
     SPEC,
 );
-/// `progress_deadline_abort`.
 pub(super) const PROGRESS_DEADLINE_ABORT: Setting = flag(
     "progress_deadline_abort",
     "false",
@@ -166,7 +158,7 @@ static SETTINGS: [Setting; 18] = [
     ),
 ];
 
-/// The series of the settings above.
+/// Reads the analysis configuration from the settings.
 pub(super) fn series(values: &Values) -> Series {
     Series {
         bounds: Bounds::of(values),

@@ -1,19 +1,20 @@
-//! How many pods a ReplicaSet has, and how two of them move towards what is wanted of each.
+//! Replica counts of the canary and stable ReplicaSets, and how they scale towards their targets.
 
 use crate::base::{Span, Time};
 use crate::world::ids::{AppId, SetId};
 use crate::world::messages::reported::Reported;
 
-/// A ReplicaSet's pods.
+/// A ReplicaSet's desired and available replica counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Count {
-    /// `spec.replicas`.
+    /// The desired count, `spec.replicas`.
     pub spec: u32,
-    /// Ready for `minReadySeconds`.
+    /// Number of pods that have been Ready for `minReadySeconds`.
     pub available: u32,
 }
 
-/// The counts of a set, and when the next of its pods becomes available by itself.
+/// Returns a ReplicaSet's counts, and the next time at which one of its Ready pods reaches `min_ready` (`Time::NEVER`
+/// if none is waiting).
 pub fn count(app: AppId, set: SetId, min_ready: Span, seen: &Reported<'_>) -> (Count, Time) {
     let store = seen.store();
     let mut next = Time::NEVER;
@@ -30,16 +31,16 @@ pub fn count(app: AppId, set: SetId, min_ready: Span, seen: &Reported<'_>) -> (C
     (Count { spec: store.sets().now(set).replicas, available }, next)
 }
 
-/// The next scaling on the way to `wanted` replicas of the canary and of the stable set, within a surge and an
-/// unavailability of `replicas`: the canary's new count, or the stable set's. Source: argo-rollouts
-/// `utils/replicaset/canary.go`, `CalculateReplicaCountsForBasicCanary`.
+/// Returns the next scaling operation towards the `wanted` canary and stable counts, within the surge and
+/// unavailability limits. The result is whether to scale the canary (else the stable ReplicaSet) and its new count.
+/// Source: argo-rollouts `utils/replicaset/canary.go`, `CalculateReplicaCountsForBasicCanary`.
 pub fn toward(
     (canary, stable): (Count, Count),
     wanted: (u32, u32),
     replicas: u32,
     (surge, unavailable): (u32, u32),
 ) -> Option<(bool, u32)> {
-    // Pods that were told to go already count for nothing: `GetReplicasForScaleDown`.
+    // Pods that are already being scaled down do not count as available (`GetReplicasForScaleDown`).
     let capped = |of: Count| Count { available: of.available.min(of.spec), ..of };
     let (canary, stable) = (capped(canary), capped(stable));
     let room = (replicas + surge).saturating_sub(canary.spec + stable.spec);
@@ -55,26 +56,26 @@ pub fn toward(
         let gone = (unhealthy + spare).min(of.spec.saturating_sub(wanted));
         (gone > 0).then(|| of.spec - gone)
     };
-    // An unhealthy pod of the set that grows is one on its way.
+    // Scale down only a ReplicaSet above its target: the unavailable pods of a growing one are still starting.
     if let Some(to) = fewer(stable, wanted.1) {
         return Some((false, to));
     }
     fewer(canary, wanted.0).map(|to| (true, to))
 }
 
-/// How many pods a weight in percent means for the canary and the stable set where pods alone split the traffic: the
-/// nearest there is, with one pod beyond `replicas` where `surges` allows it. Of a weight between none and all each set
-/// keeps a pod, unless there is but one in all. Source: argo-rollouts `utils/replicaset/canary.go`,
+/// Returns the canary and stable replica counts that best approximate `weight` (in percent) without a traffic router.
+/// The total may exceed `replicas` by one if `surges`. For weights from 1 to 99, each ReplicaSet keeps at least one pod
+/// unless there is only one in total. Source: argo-rollouts `utils/replicaset/canary.go`,
 /// `approximateWeightedCanaryStableReplicaCounts`.
 pub fn split(replicas: u32, weight: u32, surges: bool) -> (u32, u32) {
     let whole = weight == 0 || weight >= 100;
     let may_be_none = whole || (replicas == 1 && !surges);
-    // The canary's pods of a total, the larger first: it wins a tie.
+    // Candidate `(canary, total)` pairs list the larger canary count first, so that it wins a tie.
     let (least, most) = (replicas * weight / 100, (replicas * weight).div_ceil(100));
     let totals = [(replicas, true), (replicas + 1, surges)].into_iter().filter(|(_, allowed)| *allowed);
     let options = totals.flat_map(|(total, _)| [(most, total), (least, total)]);
     let keeps_both = |(canary, total): &(u32, u32)| may_be_none || (*canary > 0 && canary < total);
-    // The distance from the weight, in parts of the total.
+    // Distance between a candidate's share of pods and the weight, in percentage points.
     let off = |(canary, total): &(u32, u32)| f64::from((canary * 100).abs_diff(weight * total)) / f64::from(*total);
     let nearest = options.filter(keeps_both).reduce(|best, next| if off(&next) < off(&best) { next } else { best });
     nearest.map_or((0, replicas), |(canary, total)| (canary, total - canary))
@@ -102,13 +103,14 @@ mod tests {
         Count { spec, available }
     }
 
-    /// Runs to the end with pods that become available at once; the fewest available on the way, and the most at all.
+    /// Scales to completion with pods that are available immediately. Returns the final counts, the minimum number of
+    /// available pods and the maximum total.
     fn run(wanted: (u32, u32), replicas: u32, posts: (u32, u32)) -> ((u32, u32), u32, u32) {
         let (mut canary, mut stable) = (count(0, 0), count(replicas, replicas));
         let (mut fewest, mut most) = (replicas, replicas);
         while let Some((of_canary, to)) = toward((canary, stable), wanted, replicas, posts) {
             let of = if of_canary { &mut canary } else { &mut stable };
-            // Pods that go are gone before pods that come are there.
+            // Assume the worst case: removed pods disappear before new ones become available.
             of.available = of.available.min(to);
             of.spec = to;
             fewest = fewest.min(canary.available + stable.available);

@@ -1,4 +1,4 @@
-//! Flagger: at each tick of its interval it checks the canary's pods and metrics, and moves the weight by one step.
+//! Flagger canary: at each interval, checks the canary's pods and metrics and shifts the traffic weight by one step.
 //!
 //! Source: flagger `pkg/controller/scheduler.go`, `advanceCanary`, `runCanary`, `runPromotionTrafficShift`, `rollback`.
 
@@ -18,7 +18,7 @@ use crate::world::messages::reported::Reported;
 use crate::world::purpose::Purpose;
 use crate::world::store::Delivery;
 
-/// `flagger`.
+/// The `flagger` rollout tool.
 pub static FLAGGER: DeliveryEntry = DeliveryEntry {
     entry: &ENTRY,
     check: |values| match values.span("interval") < Span::secs(10) {
@@ -125,20 +125,21 @@ struct Settings {
     bounds: Bounds,
 }
 
-/// `status.phase`.
+/// The state of a rollout, modeled on `status.phase` of Flagger's Canary resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// No new version yet.
+    /// The rollout has not started yet.
     Initialized,
     /// The canary's ReplicaSet is being created.
     Creating,
-    /// Weighted step by step.
+    /// The canary's traffic weight is being raised step by step.
     Progressing,
-    /// The primary takes the new template.
+    /// The primary Deployment is rolling out the new pod template.
     Promoting,
-    /// All weight is the primary's; the canary goes at the next tick.
+    /// All traffic is back on the primary, and the canary is scaled down next. True after a promotion, false after a
+    /// rollback.
     Finalising(bool),
-    /// Nothing is left to do.
+    /// The rollout has finished.
     Done,
 }
 
@@ -154,7 +155,7 @@ struct Flagger {
     weight: u32,
     failed: u32,
     measured: u64,
-    /// Since when the canary is not Ready.
+    /// The time since which the canary has not been Ready.
     unready: Option<Time>,
     ticked: Option<Time>,
 }
@@ -190,7 +191,7 @@ impl Flagger {
         self.hand.write(Command::Deliver(self.asked.app, delivery));
     }
 
-    /// The ticks of its interval, which its start has set.
+    /// Returns Flagger's check schedule, whose random offset stands for the controller's start time.
     fn ticks(&self, turn: &Turn<'_, '_>) -> Poll {
         let mut draw = turn.seen.draw(Purpose::Analysis, self.name, 0);
         Poll { phase: Time::ZERO + draw.span_below(self.is.interval), period: self.is.interval }
@@ -202,11 +203,11 @@ impl Flagger {
         self.deliver(Delivery::Weigh { set: self.canary, percent });
     }
 
-    /// `advanceCanary`.
+    /// Runs one interval's reconciliation, like Flagger's `advanceCanary`.
     fn tick(&mut self, turn: &mut Turn<'_, '_>) {
         match self.phase {
             Phase::Initialized if turn.now() >= self.asked.at => {
-                // Spoken for while the canary is at full scale: the template after the primary's own.
+                // The canary takes the template revision after the primary's, which the primary gets on promotion.
                 let template = turn.seen.store().deployments().now(self.asked.app).template + 1;
                 self.deliver(Delivery::Create { template });
                 turn.orders.rollouts.push((self.asked.app, RolloutStage::Began, 0));
@@ -229,7 +230,7 @@ impl Flagger {
         }
     }
 
-    /// The canary's set is there: it is scaled up, without weight.
+    /// Once the canary ReplicaSet exists, scales it to full size with a traffic weight of 0.
     fn scale_up(&mut self, turn: &mut Turn<'_, '_>) {
         let Some(set) = turn.seen.store().set_beside(self.asked.app) else { return };
         self.canary = set;
@@ -241,7 +242,7 @@ impl Flagger {
     }
 
     fn progress(&mut self, turn: &mut Turn<'_, '_>) {
-        // `IsPrimaryReady`: while the old version's own pods are missing nothing moves.
+        // Like Flagger's `IsPrimaryReady`, make no progress while the primary has unavailable pods.
         if !self.primary_serves(turn) {
             return;
         }
@@ -287,7 +288,7 @@ impl Flagger {
         }
     }
 
-    /// The primary has all its pods.
+    /// Whether all of the primary's replicas are available.
     fn primary_serves(&self, turn: &Turn<'_, '_>) -> bool {
         let deployment = turn.seen.store().deployments().now(self.asked.app);
         let own = deployment.sets.iter().filter(|set| **set != self.canary);
@@ -295,7 +296,7 @@ impl Flagger {
         available.sum::<u32>() >= deployment.replicas
     }
 
-    /// The primary's Deployment has rolled out its newest template.
+    /// Whether the primary Deployment has finished rolling out its newest template.
     fn primary_is_ready(&self, turn: &Turn<'_, '_>) -> bool {
         let store = turn.seen.store();
         let deployment = store.deployments().now(self.asked.app);
@@ -306,14 +307,14 @@ impl Flagger {
         }) && deployment.sets.iter().any(|set| store.sets().now(*set).template == deployment.template)
     }
 
-    /// `rollback`: all weight to the primary, and the canary goes.
+    /// Routes all traffic to the primary and scales the canary to 0, like Flagger's `rollback`.
     fn roll_back(&mut self, why: &str, turn: &mut Turn<'_, '_>) {
         turn.remark(format!("Flagger is rolling back {}: {why}", self.asked.name));
         turn.orders.rollouts.push((self.asked.app, RolloutStage::Aborted, 0));
         self.weight = 0;
         self.deliver(Delivery::Weigh { set: self.canary, percent: 0 });
         self.phase = Phase::Finalising(false);
-        // In one go: the canary is scaled to 0 when the routes are set.
+        // Scale the canary to 0 now rather than at the next interval.
         self.tick(turn);
     }
 }

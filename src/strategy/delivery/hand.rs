@@ -1,4 +1,4 @@
-//! A controller's writes: one after the other, each until the API has taken it.
+//! A rollout controller's write queue, which sends API writes one at a time and retries failed ones.
 
 use std::collections::VecDeque;
 
@@ -9,34 +9,34 @@ use crate::world::messages::command::Command;
 use crate::world::messages::reported::Sight;
 use crate::world::store::ApiError;
 
-/// Wait before a failed write is made again. Estimate: a reconcile that failed is queued again with a back-off of
-/// milliseconds to minutes (client-go workqueue); an API that is away stays away for seconds.
+/// Delay before a failed write is retried. Estimate: client-go's workqueue requeues a failed reconcile with a backoff
+/// of milliseconds to minutes, and API server outages last seconds.
 const AGAIN: Span = Span::secs(1);
-/// From a change until the controller has looked. Estimate: its informer and its queue.
+/// Delay between a change and the controller's reaction to it. Estimate of the informer and work queue latency.
 const LOOKS_AFTER: Span = Span::millis(100);
 
-/// The writes that wait.
+/// A queue of API writes that are sent one at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Hand {
     waiting: VecDeque<Command>,
     asked: Option<u32>,
     again: Time,
-    /// How the rollout ends once nothing waits: an actor that has ended is not called again.
+    /// The rollout's result, reported only once the queue is empty because a finished actor is not called again.
     ends: Option<Result<(), String>>,
 }
 
 impl Hand {
-    /// One more write, after those that wait.
+    /// Appends a write to the queue.
     pub fn write(&mut self, command: Command) {
         self.waiting.push_back(command);
     }
 
-    /// The rollout ends so after the writes that wait.
+    /// Ends the rollout with the result `how` once all queued writes are done.
     pub fn end(&mut self, how: Result<(), String>) {
         self.ends = Some(how);
     }
 
-    /// Takes in answers and sends the next write; whether nothing waits any more.
+    /// Handles the response to the current write and sends the next one. Returns true if the queue is empty.
     pub fn is_free(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         if let Some(order) = self.asked {
             let Some(answer) = turn.answer(order) else { return false };
@@ -62,7 +62,7 @@ impl Hand {
         false
     }
 
-    /// Looks again once something has changed.
+    /// Wakes the actor shortly after any change in the cluster, like a watch.
     pub fn watch(turn: &mut Turn<'_, '_>) {
         turn.wait.polls.push((Poll { phase: turn.now(), period: LOOKS_AFTER }, Sight::Anything));
     }

@@ -1,8 +1,9 @@
-//! Progressive delivery: actors that bring a new version of an app to its users, during an upgrade or instead of one.
+//! Progressive delivery: actors that roll out a new version of a workload, with or without a concurrent cluster
+//! upgrade.
 //!
-//! Each is one file with its [`DeliveryEntry`] and one line of [`CATALOG`]; scenarios name them in `[[rollout]]`. They
-//! see what the API reports and what the metrics say of the new version's pods ([`analysis`]), and act on the app's
-//! ReplicaSets, its Service's selector and its router's weights ([`Delivery`](crate::world::store::Delivery)).
+//! Each tool has a [`DeliveryEntry`] in [`CATALOG`], and scenarios select it in `[[rollout]]`. The tools read the
+//! reported cluster state and the metrics of the new version's pods ([`analysis`]). They change the workload's
+//! ReplicaSets, its Service's selector and its traffic router's weights ([`Delivery`](crate::world::store::Delivery)).
 
 pub mod analysis;
 pub mod argo_blue_green;
@@ -19,56 +20,56 @@ use crate::base::Time;
 use crate::config::{Entry, Values, nearest};
 use crate::world::ids::AppId;
 
-/// A tool that scenarios can name in `[[rollout]]`.
+/// A progressive delivery tool that a scenario can select in `[[rollout]]`.
 #[derive(Debug)]
 pub struct DeliveryEntry {
-    /// Its name, description and settings.
+    /// The tool's name, description and settings.
     pub entry: &'static Entry,
-    /// What is wrong with settings that are sound one by one.
+    /// Validates the settings beyond their individual types and ranges.
     pub check: fn(&Values) -> Result<(), String>,
-    /// The actor with these settings, before its first call.
+    /// Builds the tool's actor for one rollout from the values of its settings.
     pub build: fn(&Asked, &Values) -> Box<dyn Actor>,
-    /// Whether it owns the app's ReplicaSets itself, so that no Deployment does.
+    /// Whether the tool manages the workload's ReplicaSets itself, in place of a Deployment.
     pub owns_sets: bool,
 }
 
-/// Which app, and when its new version is there.
+/// A request to roll out a new version of a workload at a given time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Asked {
-    /// The app.
+    /// The workload to update.
     pub app: AppId,
-    /// Its name, which draws are keyed by.
+    /// The workload's name, used in messages and as the key of random samples.
     pub name: String,
-    /// When the new version is asked for.
+    /// When the rollout starts.
     pub at: Time,
 }
 
-/// A rollout of a scenario.
+/// A workload rollout configured in a scenario.
 #[derive(Clone, Debug)]
 pub struct Rollout {
-    /// What is asked.
+    /// The workload and the start time.
     pub asked: Asked,
-    /// By which tool.
+    /// The tool that performs the rollout.
     pub entry: &'static DeliveryEntry,
-    /// With which settings.
+    /// The values of the tool's settings.
     pub values: Values,
 }
 
 impl Rollout {
-    /// Its actor, before the first call.
+    /// Builds the actor that performs this rollout.
     pub fn actor(&self) -> Box<dyn Actor> {
         (self.entry.build)(&self.asked, &self.values)
     }
 }
 
-/// All tools, in the order of the manual.
+/// All progressive delivery tools, in the order in which the manual lists them.
 pub static CATALOG: &[&DeliveryEntry] =
     &[&argo_canary::ARGO_CANARY, &argo_blue_green::ARGO_BLUE_GREEN, &flagger::FLAGGER, &service_switch::SERVICE_SWITCH];
 
-/// The tool of this name, or the name that was probably meant.
+/// Looks up a progressive delivery tool by name.
 ///
 /// # Errors
-/// When there is none.
+/// Fails if no tool has this name. The error holds the most similar known name, if one is close.
 pub fn find(name: &str) -> Result<&'static DeliveryEntry, Option<&'static str>> {
     let known = CATALOG.iter().find(|tool| tool.entry.name == name);
     known.copied().ok_or_else(|| nearest(name, CATALOG.iter().map(|tool| tool.entry.name)))

@@ -1,4 +1,4 @@
-//! Blue/green by hand: two Deployments behind one Service whose selector somebody switches.
+//! Manual blue-green rollout: two Deployments behind one Service, whose selector an operator switches.
 
 use super::DeliveryEntry;
 use super::analysis::{MAX_ERRORS, MAX_P99, WINDOW, series_check};
@@ -9,7 +9,7 @@ use super::argo_settings::{
 };
 use crate::config::{Entry, Setting};
 
-/// `service-switch`.
+/// The `service-switch` rollout tool.
 pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
     entry: &ENTRY,
     check: series_check,
@@ -17,7 +17,7 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
     owns_sets: true,
 };
 
-/// Where a runbook's waits come from.
+/// Source text for the defaults that stand in for values from an operator's runbook.
 const RUNBOOK: &str = "rollproof's choice: no tool sets a default for this step of a manual blue-green switch, so use \
                        the value from your runbook";
 

@@ -1,25 +1,26 @@
-//! The steps of an Argo canary, as text: `weight 20, pause 10s, analysis, scale 3, pause`.
+//! Parses Argo Rollouts canary steps from text such as `weight 20, pause 10s, analysis, scale 3, pause`.
 
 use crate::base::Span;
 use crate::config::quantity;
 
-/// One step.
+/// One step of an Argo Rollouts canary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// `setWeight`, percent.
+    /// `setWeight`: the canary's share of traffic, in percent.
     Weight(u32),
-    /// `pause`; without a duration until somebody promotes.
+    /// `pause`: waits for the duration, or until manual promotion if there is none.
     Pause(Option<Span>),
-    /// `analysis`, which holds the next step back.
+    /// `analysis`: blocks the next step until the analysis has passed.
     Analysis,
-    /// `setCanaryScale.replicas`: the canary's count, whatever the weight; with a router only.
+    /// `setCanaryScale.replicas`: sets the canary's replica count regardless of its weight. Ignored without a traffic
+    /// router.
     Scale(u32),
 }
 
-/// Reads the steps.
+/// Parses a comma-separated list of canary steps.
 ///
 /// # Errors
-/// With what is wrong with the first that is.
+/// Returns a message that describes the first invalid step.
 pub fn steps(text: &str) -> Result<Vec<Step>, String> {
     text.split(',').map(str::trim).filter(|step| !step.is_empty()).map(step).collect()
 }
