@@ -1,7 +1,8 @@
-//! The validation gate: validate, again after 10 s for the next success, or after 30 s upon failure, until a time-out.
+//! The kOps validation loop: validates the cluster again 10 s after a success or 30 s after a failure, until enough
+//! consecutive validations pass or it times out.
 //!
-//! Source: kops `pkg/instancegroups/instancegroups.go`, `validateClusterWithTimeout`; its predecessors of 2018 and 2019,
-//! `ValidateClusterWithDuration`, tick by a ticker from the first try on and give up exactly at the time-out.
+//! Source: kops `pkg/instancegroups/instancegroups.go`, `validateClusterWithTimeout`. Its 2018 and 2019 predecessor,
+//! `ValidateClusterWithDuration`, uses a ticker that starts at the first attempt, and gives up exactly at the timeout.
 
 use super::settings::{Settings, VALIDATE_AGAIN, VALIDATE_TICK};
 use crate::base::Time;
@@ -11,42 +12,42 @@ use crate::strategy::validation::{GroupKey, Invalid, Looked, Relevant};
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::Sight;
 
-/// A gate under way.
+/// A cluster validation loop in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Gate {
     unit: Unit,
     relevant: Relevant,
-    /// Successes in a row that it takes.
+    /// Number of consecutive successes required.
     count: u64,
     deadline: Time,
     exact: bool,
-    /// A success after the deadline does not count.
+    /// Whether a validation at or after the deadline fails even if the cluster is healthy.
     firm: bool,
-    /// One failure ends it.
+    /// Whether the first failure ends the loop, without retries.
     single: bool,
     passed: u64,
     next: Next,
     looked: Looked,
-    /// The failure that it last waited for, and its words.
+    /// The most recent failure and its message, cached to avoid formatting it again.
     told: Option<(Invalid, String)>,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Next {
-    /// A validation at this moment.
+    /// The next validation is at this time.
     At(Time),
-    /// The validation at this moment failed; the next falls on a tick from there.
+    /// A validation failed at `since`; retries follow at multiples of the retry interval from then.
     Retry { since: Time },
 }
 
 impl Gate {
-    /// The validation before a group's first step: one success.
+    /// Starts the validation that precedes an instance group's update, which needs only one success.
     pub(super) fn before_group(settings: &Settings, group: GroupKey, unit: Unit, turn: &mut Turn<'_, '_>) -> Gate {
         let single = !settings.era.retries_first_validation;
         Gate { single, count: 1, ..Gate::between(settings, group, unit, turn) }
     }
 
-    /// The validation after a step.
+    /// Starts the validation that follows the detachment or termination of an instance.
     pub(super) fn between(settings: &Settings, group: GroupKey, unit: Unit, turn: &mut Turn<'_, '_>) -> Gate {
         turn.begin(unit, StepPhase::Gate);
         Gate {
@@ -64,7 +65,7 @@ impl Gate {
         }
     }
 
-    /// Validates where a validation is due; the result once there is one.
+    /// Validates the cluster if a validation is due. Returns the result once the loop has passed or failed.
     pub(super) fn step(&mut self, turn: &mut Turn<'_, '_>) -> Option<Result<(), String>> {
         let now = turn.now();
         let due = match self.next {
@@ -106,7 +107,7 @@ impl Gate {
         (self.single || late).then(|| Err(format!("cluster validation failed: {}", failure.described(turn.seen))))
     }
 
-    /// The exact time-out of the older releases, which strikes between two ticks, too.
+    /// Applies the exact timeout of older kOps releases, which can also expire between two attempts.
     fn timed_out(&mut self, turn: &Turn<'_, '_>) -> Option<Result<(), String>> {
         let Next::Retry { .. } = self.next else { return None };
         let over = self.exact && turn.now() >= self.deadline;
@@ -119,7 +120,7 @@ impl Gate {
         })
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&mut self, turn: &mut Turn<'_, '_>) {
         let now = turn.now();
         match self.next {
@@ -137,7 +138,7 @@ impl Gate {
                         let (_, words) = self.told.get_or_insert_with(|| (failure, failure.described(turn.seen)));
                         turn.blocked(NotYet::Gate(words.clone()));
                     }
-                    // It became valid between two ticks: the next one finds it so, or finds it changed again.
+                    // The cluster became valid between two attempts, so wake up for the next attempt to recheck it.
                     None => turn.until(tick.after(now)),
                 }
             }

@@ -1,4 +1,5 @@
-//! The roll of one instance group: validate, taint, surge, then the machines in a pipeline with gates between.
+//! The rolling update of one kOps instance group: validate, taint, surge, then replace the instances with validations
+//! in between.
 //!
 //! Source: kops `pkg/instancegroups/instancegroups.go`, `rollingUpdateInstanceGroup`.
 
@@ -16,32 +17,32 @@ use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::store::ApiError;
 
-/// A group whose turn it is.
+/// The state machine of one instance group's rolling update.
 #[derive(Clone, Debug)]
 pub(super) struct Group {
     key: GroupKey,
     name: String,
-    /// What is to be replaced, attached machines before detached ones.
+    /// The instances to replace, attached ones before detached ones.
     selected: Vec<Selected>,
-    /// No machine of the group is on the new template: the first one goes alone.
+    /// Whether no instance in the group uses the new template yet, in which case the first is replaced on its own.
     none_updated: bool,
-    /// How many are detached ahead.
+    /// Number of instances to detach up front, so that their replacements launch first.
     surge: usize,
-    /// How many may have their turn at once.
+    /// Maximum number of instances replaced concurrently.
     concurrency: usize,
     drain_and_terminate: bool,
     interval: Span,
     started: usize,
     running: Vec<Member>,
-    /// Machines that wait for their turn under a soft taint.
+    /// Nodes that have the soft taint and are waiting to be replaced.
     premarked: Vec<NodeId>,
     detached: Vec<NodeId>,
-    /// Machines that were told to go, or detached, since this was last asked.
+    /// Instances terminated or detached since the last call to `take_leaving`.
     leaving: Vec<NodeId>,
     stage: Stage,
 }
 
-/// Soft taints, given one by one.
+/// Progress of adding the soft taint to nodes, one at a time.
 #[derive(Clone, Debug)]
 struct Tainting {
     ahead: VecDeque<NodeId>,
@@ -66,16 +67,16 @@ enum Stage {
 }
 
 impl Group {
-    /// The roll of `selected`, of a group of `size` machines.
+    /// Creates the rolling update of the `selected` instances in a group of `size` instances.
     pub(super) fn new(key: GroupKey, name: String, selected: Vec<Selected>, size: u32, settings: &Settings) -> Group {
         let unavailable = match settings.max_unavailable {
-            // A share rounds down, to one at least (`resolveSettings`).
+            // A percentage rounds down, to a minimum of one (kOps `resolveSettings`).
             IntOrPercent::Percent(_) => settings.max_unavailable.of_rounding_down(size).max(1),
             IntOrPercent::Int(count) => count,
         } as usize;
         let wanted = (settings.max_surge.of_rounding_up(size) as usize).min(selected.len());
         let (surge, interval) = match key {
-            // A master cannot surge: its place in etcd is its volume.
+            // A control-plane node cannot surge, because its etcd member is tied to its volume.
             GroupKey::Master(_) => (0, settings.control_plane_interval),
             GroupKey::Pool(_) if settings.cloudonly => (0, settings.node_interval),
             GroupKey::Pool(_) => (wanted, settings.node_interval),
@@ -98,29 +99,29 @@ impl Group {
         }
     }
 
-    /// Whether it is a master's.
+    /// Whether this is a control-plane instance group.
     pub(super) fn is_control_plane(&self) -> bool {
         matches!(self.key, GroupKey::Master(_))
     }
-    /// Its name.
+    /// Returns the instance group's name.
     pub(super) fn name(&self) -> &str {
         &self.name
     }
-    /// Machines of this group that were told to go, or detached, since this was last asked.
+    /// Returns the instances that were terminated or detached since the previous call.
     pub(super) fn take_leaving(&mut self) -> Vec<NodeId> {
         std::mem::take(&mut self.leaving)
     }
-    /// How it ended, if it has.
+    /// Returns the result once the rolling update has finished.
     pub(super) fn result(&self) -> Option<&Result<(), RollError>> {
         if let Stage::Over(result) = &self.stage { Some(result) } else { None }
     }
 
-    /// One step of each machine under way, then of the group itself; whether the group's stage moved on.
+    /// Advances each replacement in progress, then the group itself. Returns whether the group's stage advanced.
     pub(super) fn step(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) -> bool {
         for member in &mut self.running {
             let before = member.has_terminated();
             member.step(settings, turn);
-            // The replacement of a detached machine is on its way already.
+            // A detached instance's replacement was already requested when it was detached.
             if member.has_terminated() && !before && !self.detached.contains(&member.node()) {
                 self.leaving.push(member.node());
             }
@@ -195,7 +196,7 @@ impl Group {
         Stage::FirstGate(Gate::before_group(settings, self.key, self.unit(), turn))
     }
 
-    /// The soft taint, on nodes that are not cordoned.
+    /// Starts adding the soft taint to the selected nodes that are not cordoned, if this kOps release does so.
     fn taint(&self, settings: &Settings, turn: &Turn<'_, '_>) -> Stage {
         let schedulable = |node: &NodeId| turn.seen.node(*node).is_some_and(|object| !object.unschedulable);
         let nodes = self.selected.iter().map(|machine| machine.node).filter(schedulable);
@@ -211,7 +212,8 @@ impl Group {
         }
     }
 
-    /// Detaches from the end of the list: the first alone where nothing is on the new template yet, else all.
+    /// Detaches the surge instances from the end of the list. If no instance uses the new template yet, detaches only
+    /// one at first.
     fn detach(&mut self, turn: &mut Turn<'_, '_>) -> Stage {
         let done = self.detached.len();
         let until = if self.none_updated && done == 0 { 1 } else { self.surge };
@@ -259,7 +261,7 @@ impl Group {
         }
     }
 
-    /// Collects those that are over meanwhile, without waiting.
+    /// Removes the finished replacements without waiting for the others. Returns `next`, or aborts if any failed.
     fn sweep(&mut self, next: Stage) -> Stage {
         let failed = self.running.iter().find_map(|member| member.result().and_then(|result| result.clone().err()));
         self.running.retain(|member| member.result().is_none());
@@ -278,7 +280,7 @@ impl Group {
         }
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&mut self, turn: &mut Turn<'_, '_>) {
         if self.running.len() > 1 {
             turn.wait.parts.reserve(self.running.len());
@@ -306,7 +308,7 @@ impl Group {
     }
 }
 
-/// A failed validation fails the group, or is let pass with a remark.
+/// Turns a failed validation into an error, or only logs it if `fail_on_validate_error` is false.
 fn validated(result: Result<(), String>, settings: &Settings, turn: &mut Turn<'_, '_>) -> Result<(), RollError> {
     match result {
         Err(why) if settings.fail_on_validate_error => Err(RollError::Validation(why)),
@@ -319,8 +321,8 @@ fn validated(result: Result<(), String>, settings: &Settings, turn: &mut Turn<'_
 }
 
 impl Tainting {
-    /// One node after another, as `taintAllNeedUpdate` does; `None` while one is under way. A node that is gone needs
-    /// none.
+    /// Taints the nodes one at a time, like kOps `taintAllNeedUpdate`. Returns `None` while a request is in flight. A
+    /// node that no longer exists counts as a success.
     fn step(
         &mut self,
         premarked: &mut Vec<NodeId>,

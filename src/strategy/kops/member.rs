@@ -1,4 +1,5 @@
-//! One machine's turn: cordon, leave the load balancers, drain, terminate, wait the interval.
+//! The replacement of one instance by kOps: cordon, remove from load balancers, drain, terminate and wait for the
+//! interval.
 //!
 //! Source: kops `pkg/instancegroups/instancegroups.go`, `drainTerminateAndWait` and `drainNode`.
 
@@ -14,22 +15,21 @@ use crate::world::messages::command::Command;
 use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::store::ApiError;
 
-/// Between two looks whether a load balancer has let a machine go. Source: kops
-/// `upup/pkg/fi/cloudup/awsup/aws_cloud.go`, `deregisterInstanceFromTargetGroup`: it drains the node only once the
-/// target is unused.
+/// Polling interval while waiting for a load balancer to deregister an instance. kOps drains the node only once the
+/// target is unused. Source: kops `upup/pkg/fi/cloudup/awsup/aws_cloud.go`, `deregisterInstanceFromTargetGroup`.
 const TARGET_LOOKS: Span = Span::secs(5);
 
-/// Why a group's roll failed, by what follows from it.
+/// Why an instance group's rolling update failed. The variant determines whether kOps continues with other groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum RollError {
-    /// A drain, cordon, taint or label failed: the group is abandoned.
+    /// A drain, cordon, taint or label request failed; kOps abandons the instance group.
     Drain(String),
-    /// The cluster did not validate.
+    /// Cluster validation failed.
     Validation(String),
 }
 
 impl RollError {
-    /// Whether it ends the run even from a group of workers (kops `exitableError`).
+    /// Whether this error stops the whole update even when it occurs in a worker group (kops `exitableError`).
     pub(super) fn is_exitable(&self) -> bool {
         match self {
             RollError::Drain(_) => false,
@@ -46,16 +46,16 @@ impl fmt::Display for RollError {
     }
 }
 
-/// A machine to be replaced, as it was listed when the run began.
+/// An instance to replace, as it was when kOps listed the instance groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Selected {
     pub(super) node: NodeId,
     pub(super) label: String,
-    /// It had a Node object; without one there is nothing to drain.
+    /// Whether the instance had a Node object. Without one, the drain is skipped.
     pub(super) registered: bool,
 }
 
-/// A machine whose turn it is.
+/// The state machine that drains and terminates one instance.
 #[derive(Clone, Debug)]
 pub(super) struct Member {
     machine: Selected,
@@ -70,7 +70,7 @@ enum Stage {
     Begin,
     Cordon(u32),
     Exclude(u32),
-    /// The API's load balancer lets the master go.
+    /// Waiting for the API load balancer to deregister the control-plane node.
     Deregister {
         master: MasterId,
         since: Time,
@@ -91,12 +91,12 @@ impl Member {
         Member { machine, interval, phase: None, terminated: false, stage: Stage::Begin }
     }
 
-    /// The machine.
+    /// Returns the instance being replaced.
     pub(super) fn node(&self) -> NodeId {
         self.machine.node
     }
 
-    /// How it ended, if it has.
+    /// Returns the result once the instance has been processed.
     pub(super) fn result(&self) -> Option<&Result<(), RollError>> {
         match &self.stage {
             Stage::Over(result) => Some(result),
@@ -111,7 +111,7 @@ impl Member {
         }
     }
 
-    /// Goes as far as it can now.
+    /// Advances the instance's drain and termination as far as possible.
     pub(super) fn step(&mut self, settings: &Settings, turn: &mut Turn<'_, '_>) {
         while let Some(next) = self.next(settings, turn) {
             self.stage = next;
@@ -161,7 +161,7 @@ impl Member {
 
     fn cordoned(&mut self, result: Result<(), ApiError>, settings: &Settings, turn: &mut Turn<'_, '_>) -> Stage {
         match result {
-            // A node that is gone needs no drain.
+            // A node that no longer exists needs no drain.
             Err(ApiError::NotFound) => Stage::Terminate,
             Err(error) => self.drain_failed(&format!("error cordoning node: {}", error.name()), settings, turn),
             Ok(()) if settings.era.deregisters => {
@@ -181,8 +181,8 @@ impl Member {
                 turn,
             );
         }
-        // A worker's group has no load balancer of its own: those of Services go by the label. The last API server must
-        // stay reachable, or its own drain could not go on (kops issue 14172).
+        // Worker groups have no load balancer of their own; Service load balancers honor the exclusion label. A single
+        // API server must stay reachable, or its own node could not be drained (kops issue 14172).
         let deregisters = settings.deregister_control_plane && turn.seen.spec.control_plane.replicas > 1;
         if let Some(master) = turn.seen.instance(self.machine.node).master.filter(|_| deregisters) {
             self.enter(Some(StepPhase::Detaching), turn);
@@ -217,7 +217,8 @@ impl Member {
         self.fail(RollError::Drain(text), settings, turn)
     }
 
-    /// With `fail_on_drain_error` the turn ends here, the node left as it is; else it goes on to terminate.
+    /// Handles a drain error. With `fail_on_drain_error`, stops and leaves the node as it is; otherwise proceeds to
+    /// terminate it.
     fn fail(&mut self, error: RollError, settings: &Settings, turn: &mut Turn<'_, '_>) -> Stage {
         self.enter(None, turn);
         if settings.fail_on_drain_error {
@@ -228,7 +229,7 @@ impl Member {
     }
 
     fn terminate(&mut self, turn: &mut Turn<'_, '_>) -> Stage {
-        // Terminating what is gone already changes nothing in the cloud.
+        // Terminating an instance that is already gone has no effect.
         if turn.seen.instance(self.machine.node).running {
             turn.give(Command::Terminate(self.machine.node));
         }
@@ -247,12 +248,12 @@ impl Member {
         }
     }
 
-    /// Whether its machine was told to go: its replacement may be watched from here on.
+    /// Whether the instance has been terminated, so that tracking of its replacement can start.
     pub(super) fn has_terminated(&self) -> bool {
         self.terminated
     }
 
-    /// Says what it waits for, and why.
+    /// Registers the next wake-up conditions on `turn` and reports what blocks progress.
     pub(super) fn arm(&self, turn: &mut Turn<'_, '_>) {
         match &self.stage {
             Stage::Drain(drain) => drain.arm(turn),

@@ -1,10 +1,10 @@
-//! `kops reconcile cluster` and its predecessor `kops rolling-update cluster`, in the presets of four eras: one
-//! machine, four records of settings.
+//! `kops reconcile cluster` and its predecessor `kops rolling-update cluster`: one state machine with presets for four
+//! ranges of kOps releases.
 //!
 //! Sources: kops `pkg/instancegroups/{rollingupdate,instancegroups,settings}.go`, `pkg/validation/validate_cluster.go`,
-//! `cmd/kops/{rolling-update,reconcile,update}_cluster.go`, `docs/tutorial/upgrading-kubernetes.md`, and their states
-//! of 2017 to 2020. Left out: bastions, interactive runs, warm pools, Karpenter's and API-server-only groups, and
-//! clouds that reuse node names (their Node objects go first).
+//! `cmd/kops/{rolling-update,reconcile,update}_cluster.go`, `docs/tutorial/upgrading-kubernetes.md`, and their versions
+//! from 2017 to 2020. Not simulated: bastions, interactive runs, warm pools, Karpenter and API-server-only instance
+//! groups, and clouds that reuse node names (where kOps deletes the Node object first).
 
 mod gate;
 mod group;
@@ -23,24 +23,24 @@ use roll::Roll;
 pub(super) use settings::Era;
 use settings::{Defaults, Settings, settings};
 
-/// kops of today.
+/// The `kops` strategy: current kOps releases.
 pub static KOPS: StrategyEntry =
     StrategyEntry { entry: &NOW, build: |values| build(values, Era::NOW), target: Target::Needed, hides_etcd: false };
-/// kops 1.24 to 1.30.
+/// The `kops-1.30` strategy: kOps 1.24 to 1.30.
 pub static KOPS_1_30: StrategyEntry = StrategyEntry {
     entry: &OF_1_30,
     build: |values| build(values, Era::OF_1_30),
     target: Target::Needed,
     hides_etcd: false,
 };
-/// kops 1.15, the release that leaned on validation instead of long waits.
+/// The `kops-1.15` strategy: kOps 1.15, which relied on validation instead of long waits.
 pub static KOPS_1_15: StrategyEntry = StrategyEntry {
     entry: &OF_1_15,
     build: |values| build(values, Era::OF_1_15),
     target: Target::Needed,
     hides_etcd: false,
 };
-/// kops 1.9 to 1.12.
+/// The `kops-2018` strategy: kOps 1.9 to 1.12.
 pub static KOPS_2018: StrategyEntry = StrategyEntry {
     entry: &OF_2018,
     build: |values| build(values, Era::OF_2018),

@@ -1,4 +1,5 @@
-//! Watching a machine's replacement come: launched, joined, ready. For the timeline alone; kops does not look at it.
+//! Tracks a replacement instance as it launches, registers and becomes Ready. Used only for the timeline; kOps's
+//! decisions do not depend on it.
 
 use crate::base::{Id, Span, Time};
 use crate::strategy::actor::Poll;
@@ -8,10 +9,10 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::messages::reported::{Reported, Sight};
 use crate::world::store::NodeReady;
 
-/// How finely the phases of a replacement are told. Ours.
+/// Time resolution of a replacement's phases in the timeline. Our choice.
 const WATCH: Span = Span::secs(1);
 
-/// A machine that was told to go, or detached, and what follows it.
+/// Tracks the replacement of a terminated or detached instance.
 #[derive(Clone, Debug)]
 pub(super) struct Replacement {
     old: NodeId,
@@ -21,7 +22,7 @@ pub(super) struct Replacement {
 
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    /// No machine of those up to `seen` follows it.
+    /// No replacement has been found among the first `seen` instances.
     Awaited {
         seen: usize,
     },
@@ -31,18 +32,18 @@ enum Stage {
 }
 
 impl Replacement {
-    /// From now on.
+    /// Starts tracking the replacement of `old`.
     pub(super) fn of(old: NodeId, turn: &mut Turn<'_, '_>) -> Replacement {
         turn.begin(Unit::Node(old), StepPhase::Transition);
         Replacement { old, since: turn.now(), stage: Stage::Awaited { seen: old.index() + 1 } }
     }
 
-    /// Whether it is still coming.
+    /// Whether the replacement is not Ready yet.
     pub(super) fn is_awaited(&self) -> bool {
         !matches!(self.stage, Stage::Ready)
     }
 
-    /// Tells what is reported of it now.
+    /// Updates the timeline phase from the replacement's reported state.
     pub(super) fn step(&mut self, turn: &mut Turn<'_, '_>) {
         let unit = Unit::Node(self.old);
         if let Stage::Awaited { seen } = &mut self.stage {
@@ -72,7 +73,7 @@ impl Replacement {
         }
     }
 
-    /// Says what it waits for.
+    /// Polls for instance changes until the replacement is Ready.
     pub(super) fn arm(&self, turn: &mut Turn<'_, '_>) {
         if self.is_awaited() {
             turn.poll(Poll { phase: self.since, period: WATCH }, Sight::Machines);
@@ -80,7 +81,7 @@ impl Replacement {
     }
 }
 
-/// The machine that took over the place of `old`: the newest, of those from index `first` on, that runs there.
+/// Returns the newest running instance with an index of at least `first` that occupies the slot of `old`.
 fn successor(old: NodeId, first: usize, seen: &Reported<'_>) -> Option<NodeId> {
     let gone = seen.instance(old);
     let same = |machine: &crate::world::messages::reported::Instance| {

@@ -1,4 +1,5 @@
-//! The whole run: new templates, then the masters' groups one after another, then the groups of workers.
+//! A whole kOps upgrade: updates the launch templates, then rolls the control-plane instance groups one at a time, then
+//! the worker groups.
 //!
 //! Source: kops `pkg/instancegroups/rollingupdate.go`, `RollingUpdate`.
 
@@ -16,10 +17,10 @@ use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::command::{Answer, Command};
 use crate::world::messages::reported::{Instance, Reported};
 
-/// How long `kops reconcile cluster` waits for the API before it rolls anything. Source: kops
+/// How long `kops reconcile cluster` waits for the API server before the rolling update. Source: kops
 /// `cmd/kops/reconcile_cluster.go`.
 const SERVED_WITHIN: Span = Span::mins(10);
-/// How often it looks. Source: kops `cmd/kops/validate_cluster.go`, `--interval`.
+/// Polling interval while waiting for the API server. Source: kops `cmd/kops/validate_cluster.go`, `--interval`.
 const SERVED_LOOKS: Span = Span::secs(10);
 
 /// An operator who runs `kops reconcile cluster`; before 1.31, `kops update cluster` and then `kops rolling-update
@@ -31,21 +32,22 @@ pub(super) struct Roll {
     pools: BTreeMap<PoolId, Settings>,
     numbers: OrderNumbers,
     stage: Stage,
-    /// Groups in order, the one whose turn it is first.
+    /// The remaining instance groups in order; the first is the current one.
     groups: Vec<Group>,
-    /// The workers' groups are still to come, with their template.
+    /// Whether the workers' templates and instance groups are still to be updated after the control plane.
     nodes_follow: bool,
     replacements: Vec<Replacement>,
-    /// How machines stood when these were last looked at, and how many they were.
+    /// The value of `Reported::mark` and the number of replacements at the last check, used to skip a check if neither
+    /// has changed.
     watched: Option<(u64, usize)>,
-    /// What went wrong in groups that were left behind.
+    /// Error messages of the instance groups whose update failed.
     errors: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Before,
-    /// The masters have their template; the API is waited for.
+    /// The control-plane template has been updated; waiting for the API server to respond.
     Awaiting {
         since: Time,
     },
@@ -157,7 +159,7 @@ impl Roll {
         }
     }
 
-    /// Finds the groups to roll.
+    /// Lists the instance groups that need a rolling update and stores them in `groups`.
     fn list(&mut self, turn: &mut Turn<'_, '_>) {
         let roles = if self.nodes_follow { Roles::ControlPlane } else { self.settings.roles };
         match groups(self, roles, turn.seen) {
@@ -174,7 +176,7 @@ impl Roll {
         }
     }
 
-    /// Lets the first group go on; whether that changed anything.
+    /// Advances the current instance group. Returns whether it made progress.
     fn advance(&mut self, turn: &mut Turn<'_, '_>) -> bool {
         let Some(group) = self.groups.first_mut() else {
             if std::mem::take(&mut self.nodes_follow) {
@@ -229,7 +231,7 @@ impl Roll {
     }
 }
 
-/// New workers come at the version after from now on.
+/// Sets the launch templates of the upgraded worker pools to the target version.
 fn update_nodes(turn: &mut Turn<'_, '_>) {
     let version = turn.seen.goal.nodes;
     for pool in turn.seen.spec.pools.ids().filter(|pool| turn.seen.spec.pools[*pool].upgrade) {
@@ -237,7 +239,8 @@ fn update_nodes(turn: &mut Turn<'_, '_>) {
     }
 }
 
-/// The instance groups with nodes to replace: the control plane first, then by name. The error is an unknown name.
+/// Returns the instance groups with nodes to replace: the control plane first, then by name. Fails with the name of a
+/// requested group that does not exist.
 fn groups(roll: &Roll, roles: Roles, seen: &Reported<'_>) -> Result<Vec<Group>, String> {
     let mut keys: Vec<(bool, String, GroupKey)> = Vec::new();
     for (_, machine) in seen.instances().filter(|(_, machine)| machine.running) {
@@ -268,7 +271,8 @@ fn is_rolled(key: GroupKey, roles: Roles, seen: &Reported<'_>) -> bool {
     }
 }
 
-/// The group's roll, if anything of it is of an older template or was detached by an earlier run.
+/// Returns a group's rolling update, or `None` if no instance is outdated, detached by an earlier run or selected by
+/// `force`.
 fn group(key: GroupKey, name: String, settings: &Settings, seen: &Reported<'_>) -> Option<Group> {
     let members = |detached| {
         let of_group = move |(_, machine): &(NodeId, &Instance)| {

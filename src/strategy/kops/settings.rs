@@ -1,43 +1,50 @@
-//! What can be set of a kops rolling update, and what no flag sets but its release did.
+//! The settings of a kOps rolling update, and the release-specific behavior that no flag controls.
 
 use crate::base::{IntOrPercent, Span};
 use crate::config::{Kind, Setting, Values};
 use crate::strategy::start::START;
 
-/// Time between two validations that fail. Source: kops `cmd/kops/rolling-update_cluster.go`, ValidateTickDuration.
+/// Delay after a failed validation. Source: kops `cmd/kops/rolling-update_cluster.go`, ValidateTickDuration.
 pub(super) const VALIDATE_TICK: Span = Span::secs(30);
-/// Time between two validations that pass. Source: the same file, ValidateSuccessDuration (kops PR 8088).
+/// Delay between consecutive successful validations. Source: kops `cmd/kops/rolling-update_cluster.go`,
+/// ValidateSuccessDuration (kops PR 8088).
 pub(super) const VALIDATE_AGAIN: Span = Span::secs(10);
 
-/// What differs between releases of kops beside the defaults of its flags.
+/// Behavior that differs between kOps releases, other than flag defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::strategy) struct Era {
-    /// Requests a second and burst of its API client: 20/50 now (kops `configureRESTConfig`), client-go's 5/10 before.
+    /// QPS and burst of the API client: 20/50 in current releases (kops `configureRESTConfig`), client-go's 5/10 in
+    /// older ones.
     pub(super) api_rate: (u32, u32),
-    /// Nodes to be replaced get a soft taint first. From 1.18 (kops PR 8021).
+    /// Whether the nodes to replace first get a PreferNoSchedule taint. Since 1.18 (kops PR 8021).
     pub(super) soft_taint: bool,
-    /// A drain labels the node out of external load balancers, and takes it out of those of its own group: of a master
-    /// out of the API's, and waits until that has let it go. From 1.24.
+    /// Whether kOps labels a node for exclusion from external load balancers before draining it, and deregisters it
+    /// from its group's own. For a control-plane node that is the API load balancer, and kOps waits for completion.
+    /// Since 1.24.
     pub(super) deregisters: bool,
-    /// The validation before a group is tried again until it passes or times out. Before 1.18: one try.
+    /// Whether the validation before an instance group is retried until it passes or times out. Before 1.18 there is
+    /// one attempt.
     pub(super) retries_first_validation: bool,
-    /// The gate gives up exactly at its time-out. Before 1.18; since then at the first failing try after it.
+    /// Whether validation gives up exactly at its timeout, as before 1.18. Later releases give up at the first failed
+    /// attempt after it.
     pub(super) exact_timeout: bool,
-    /// A validation that ends after the time-out does not pass. From 1.32; before, one at the tick after it could.
+    /// Whether a validation after the timeout always fails. Since 1.32; in earlier releases the first attempt after the
+    /// timeout could still pass.
     pub(super) firm_timeout: bool,
-    /// Workers' template follows when the masters run the new version (`kops reconcile cluster`), so that no new worker
-    /// is newer than an API server. From 1.31.
+    /// Whether the workers' templates are updated only after the control plane (`kops reconcile cluster`), so that no
+    /// new worker is newer than an API server. Since 1.31.
     pub(super) nodes_follow: bool,
-    /// Failures of other groups of workers do not count.
+    /// Whether validation ignores failures in other worker instance groups.
     pub(super) ignores_other_groups: bool,
-    /// A validation that times out, or a failure to deregister, in a group of workers stops the run (`isExitableError`).
+    /// Whether a validation timeout in a worker instance group stops the whole update (`isExitableError`). In kOps a
+    /// failed deregistration does too.
     pub(super) exits_on_timeout: bool,
-    /// An error in a master's group stops the run. Before 1.10 it did not.
+    /// Whether an error in a control-plane instance group stops the whole update. Since 1.10.
     pub(super) master_error_stops: bool,
 }
 
 impl Era {
-    /// kops as of today (1.32 and later).
+    /// The behavior of kOps 1.32 and later.
     pub(in crate::strategy) const NOW: Era = Era {
         api_rate: (20, 50),
         soft_taint: true,
@@ -50,9 +57,9 @@ impl Era {
         exits_on_timeout: true,
         master_error_stops: true,
     };
-    /// kops 1.24 to 1.30.
+    /// The behavior of kOps 1.24 to 1.30.
     pub(in crate::strategy) const OF_1_30: Era = Era { firm_timeout: false, nodes_follow: false, ..Era::NOW };
-    /// kops 1.15.
+    /// The behavior of kOps 1.15.
     pub(in crate::strategy) const OF_1_15: Era = Era {
         api_rate: (5, 10),
         soft_taint: false,
@@ -65,11 +72,11 @@ impl Era {
         exits_on_timeout: false,
         master_error_stops: true,
     };
-    /// kops 1.9 to 1.12, with 1.9's loop over the masters.
+    /// The behavior of kOps 1.9 to 1.12. As in 1.9, an error in a control-plane group does not stop the update.
     pub(in crate::strategy) const OF_2018: Era = Era { master_error_stops: false, ..Era::OF_1_15 };
 }
 
-/// Which groups are rolled.
+/// The roles of the instance groups to update (`--instance-group-roles`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Roles {
     All,
@@ -77,7 +84,7 @@ pub(super) enum Roles {
     Node,
 }
 
-/// The settings of a rolling update, as its parts read them.
+/// The parsed settings of a kOps rolling update.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Settings {
     pub(super) start: Span,
@@ -86,7 +93,7 @@ pub(super) struct Settings {
     pub(super) post_drain_delay: Span,
     pub(super) validation_timeout: Span,
     pub(super) validate_count: u64,
-    /// `None`: no deadline.
+    /// Timeout for draining one node. `None` means no limit.
     pub(super) drain_timeout: Option<Span>,
     pub(super) fail_on_drain_error: bool,
     pub(super) fail_on_validate_error: bool,
@@ -96,14 +103,14 @@ pub(super) struct Settings {
     pub(super) max_unavailable: IntOrPercent,
     pub(super) drain_and_terminate: bool,
     pub(super) deregister_control_plane: bool,
-    /// Names; empty for all.
+    /// Names of the instance groups to update. Empty means all.
     pub(super) instance_groups: Vec<String>,
     pub(super) roles: Roles,
     pub(super) era: Era,
 }
 
 impl Settings {
-    /// Whether it is a whole `kops reconcile cluster`, which has no flag for one group, for `force` or `cloudonly`.
+    /// Whether to run `kops reconcile cluster`, which has no flags to select instance groups, `force` or `cloudonly`.
     pub(super) fn reconciles(&self) -> bool {
         let whole = self.instance_groups.is_empty() && self.roles == Roles::All;
         self.era.nodes_follow && whole && !self.force && !self.cloudonly
@@ -138,7 +145,7 @@ impl Settings {
     }
 }
 
-/// The defaults that differ between presets, as TOML.
+/// The setting defaults that differ between kOps presets, as TOML values.
 pub(super) struct Defaults {
     pub(super) control_plane_interval: &'static str,
     pub(super) node_interval: &'static str,
@@ -192,7 +199,7 @@ const INSTANCE_GROUPS: &str = "Comma-separated instance groups to update (--inst
     control-plane node is its own group.";
 const INSTANCE_GROUP_ROLES: &str = "Update only instance groups with this role (--instance-group-roles).";
 
-/// All settings, with these defaults.
+/// Returns the definitions of all kOps settings, with a preset's defaults.
 pub(super) const fn settings(own: &Defaults) -> [Setting; 17] {
     [
         START,

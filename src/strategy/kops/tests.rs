@@ -1,5 +1,5 @@
-//! Whole rolls on a small stage, where a replacement is Ready 110 s after its machine's termination (a master's static
-//! pods 5 s later), and pods are gone 12 s after their eviction.
+//! Tests of complete kOps updates in the strategy test harness. A replacement is Ready 110 s after the old instance is
+//! terminated (its static pods 5 s later), and a pod is gone 12 s after eviction.
 
 use proptest::prelude::*;
 
@@ -11,7 +11,7 @@ use crate::world::ids::{MasterId, PoolId};
 use crate::world::spec::Spec;
 use crate::world::store::{ApiError, NodeReady};
 
-/// This preset on this cluster, with these settings beside the defaults.
+/// Sets up the kOps preset `preset` on the cluster `spec`, with the TOML settings `text` overriding its defaults.
 fn stage(spec: Spec, preset: &str, text: &str) -> Stage {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add("test", text);
@@ -24,7 +24,7 @@ fn stage(spec: Spec, preset: &str, text: &str) -> Stage {
     Stage::new(spec, (strategy.build)(&values))
 }
 
-/// One master, and two groups of one worker each: `clients` and `workers`, both upgraded.
+/// Returns a spec with one control-plane node and two upgraded pools, `clients` and `workers`, of one worker each.
 fn two_groups() -> Spec {
     let mut spec = spec(1, 1);
     spec.pools[PoolId(1)].count = 1;
@@ -59,9 +59,9 @@ fn masters_are_replaced_one_after_another_each_behind_two_validations() {
     stage.run_until(hours(1));
     assert_eq!(outcome(&stage), Ok(()));
     let ends: Vec<Time> = (1..=3).map(|n| at(&stage, &format!("order terminate master-{n}"))).collect();
-    // 15 s interval; ready 115 s after the end, found at the fifth look 30 s apart; once more after 10 s; then the first
-    // validation of the next group, three API calls of 10 ms (taint, cordon, label), 5 s until the API's load balancer
-    // is asked whether it has let the master go, and 5 s after an empty drain.
+    // Time between terminations: the 15 s interval; four retries 30 s apart, as the node is healthy after 115 s; a
+    // second validation after 10 s; the next group's first validation; three API calls of 10 ms (taint, cordon, label);
+    // 5 s until the load balancer deregistration is polled; and the 5 s post-drain delay.
     let step = Span::secs(15 + 4 * 30 + 10 + 5 + 5) + Span::millis(30);
     assert_eq!(ends[1], ends[0] + step, "{}", stage.transcript());
     assert_eq!(ends[2], ends[1] + step, "{}", stage.transcript());
@@ -120,7 +120,7 @@ fn a_gate_that_never_passes_stops_the_run_at_most_half_a_minute_late() {
     stage.run_until(hours(2));
     let begun = at(&stage, "begin gate master-1");
     let gates: Vec<Time> = stage.log.iter().filter(|(_, l)| l == "end   gate master-1").map(|(at, _)| *at).collect();
-    // The gate before the group passes at once; the one after the machine is the second.
+    // The first validation, before the group, passes immediately. The second follows the instance's termination.
     assert_eq!((gates[0], gates.len()), (begun, 2), "{}", stage.transcript());
     let opened = at(&stage, "end   soak master-1");
     assert_eq!(gates[1], opened + Span::secs(930), "{}", stage.transcript());
@@ -187,7 +187,7 @@ fn a_false_positive_shorter_than_the_recheck_is_caught_by_two_validations_and_no
         stage.run_until(hours(1));
         let next = at(&stage, "order cordon master-2");
         if caught {
-            // Found false after 10 s, false after 40 s, good after 70 s and 80 s.
+            // Validation fails at 10 s and 40 s, then passes at 70 s and 80 s.
             assert_eq!(next, look + Span::secs(80) + Span::millis(10), "{}", stage.transcript());
         } else {
             assert_eq!(next, look, "{}", stage.transcript());
@@ -310,7 +310,7 @@ fn a_forked_actor_goes_on_exactly_as_the_first_one() {
     assert_eq!(whole.transcript(), forked.transcript());
 }
 
-/// What the surroundings of a roll do, at a moment in milliseconds.
+/// An external event during a test. The first field is its time in milliseconds.
 #[derive(Clone, Copy, Debug)]
 enum Happening {
     Allow(u64, u32),
