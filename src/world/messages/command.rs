@@ -1,173 +1,176 @@
-//! What an operator or a controller outside the cluster can do to it.
+//! Commands that an operator or an external controller can issue to the cluster.
 
 use crate::base::{Span, Version};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId};
 use crate::world::messages::disturbance::{MasterProcess, Signal};
 use crate::world::store::{ApiError, Delivery};
 
-/// A process of a node that can be stopped and started where it is.
+/// A node-level process that can be stopped and started in place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeProcess {
-    /// The kubelet, and with it the container runtime: the containers' shims outlive both, and nobody but the kubelet
-    /// asks the runtime for anything.
+    /// The kubelet together with the container runtime. They are one unit here because container shims outlive both,
+    /// and the kubelet is the runtime's only client.
     Kubelet,
-    /// kube-proxy; the kernel's rules outlive it.
+    /// kube-proxy. Its kernel rules remain when it stops.
     Proxy,
 }
 
-/// An order of an actor. API orders travel the API path and can fail; orders to the cloud or to a machine's own shell
-/// always arrive.
+/// A command from an actor, such as the upgrade tool. API commands go through the simulated API servers and can fail.
+/// Cloud and shell commands are always delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Command {
-    /// API: `spec.unschedulable = true`.
+    /// API: sets the node's `spec.unschedulable` to true.
     Cordon(NodeId),
-    /// API: `spec.unschedulable = false`.
+    /// API: sets the node's `spec.unschedulable` to false.
     Uncordon(NodeId),
-    /// API: the soft taint for nodes that will be replaced.
+    /// API: adds the PreferNoSchedule taint that marks a node for replacement.
     TaintForUpdate(NodeId),
-    /// API: the label that takes a node out of external load balancers.
+    /// API: adds the label that excludes a node from external load balancers.
     ExcludeFromBalancers(NodeId),
-    /// API: the taint that says that a node's machine is off and stays so.
+    /// API: adds the `node.kubernetes.io/out-of-service` taint, which declares that the node is shut down.
     TaintOutOfService(NodeId),
-    /// API: without that taint.
+    /// API: removes the `node.kubernetes.io/out-of-service` taint.
     UntaintOutOfService(NodeId),
-    /// API: evict a pod. `grace` of `None` is the pod's own.
+    /// API: evicts a pod through the Eviction API.
     Evict {
-        /// The pod.
+        /// The pod to evict.
         pod: PodId,
-        /// Grace period instead of the pod's.
+        /// Overrides the pod's termination grace period, if set.
         grace: Option<Span>,
     },
-    /// API: delete a pod, past all budgets.
+    /// API: deletes a pod, bypassing PodDisruptionBudgets.
     Delete {
-        /// The pod.
+        /// The pod to delete.
         pod: PodId,
-        /// Grace period instead of the pod's.
+        /// Overrides the pod's termination grace period, if set.
         grace: Option<Span>,
     },
-    /// API: delete a Node object.
+    /// API: deletes a Node object.
     DeleteNode(NodeId),
     /// API: `kubectl rollout restart`.
     RestartRollout(AppId),
-    /// API: what a delivery controller does to an app.
+    /// API: applies a progressive delivery controller's change to a workload.
     Deliver(AppId, Delivery),
-    /// Cloud: take a master out of the API load balancer.
+    /// Cloud: deregisters a control-plane node from the API load balancer.
     DeregisterServer(MasterId),
-    /// Cloud: take a node out of its apps' external load balancers.
+    /// Cloud: deregisters a node from the workloads' external load balancers.
     DeregisterNode(NodeId),
-    /// Cloud: terminate a machine; its group launches the next at the group's current template, unless detached.
+    /// Cloud: terminates an instance. Unless it was detached, its node group launches a replacement from the current
+    /// template.
     Terminate(NodeId),
-    /// Cloud: take a machine out of its group, which then launches another; the detached one serves on.
+    /// Cloud: detaches an instance from its node group, which launches a replacement. The detached instance keeps
+    /// running.
     Detach(NodeId),
-    /// Cloud: the group's template from now on.
+    /// Cloud: sets a node group's launch template.
     SetTemplate {
-        /// A worker group, or `None` for the masters.
+        /// The node pool, or `None` for the control plane.
         pool: Option<PoolId>,
-        /// Version of machines launched from now on.
+        /// Kubernetes version of instances launched from now on.
         version: Version,
     },
-    /// Shell: a signal to a process of a master, which then stays down.
+    /// Shell: signals a control-plane process, which then stays down.
     StopMasterProcess {
-        /// Which master.
+        /// The control-plane node.
         master: MasterId,
-        /// Which of its processes.
+        /// The process to stop.
         process: MasterProcess,
-        /// How it is asked to go.
+        /// The signal to send.
         signal: Signal,
     },
-    /// Shell: the process is started, at the version that is installed.
+    /// Shell: starts a control-plane process at the installed version.
     StartMasterProcess {
-        /// Which master.
+        /// The control-plane node.
         master: MasterId,
-        /// Which of its processes.
+        /// The process to start.
         process: MasterProcess,
     },
-    /// Shell: a process of a node is stopped; containers run on.
+    /// Shell: stops a node-level process. Containers keep running.
     StopNodeProcess {
-        /// Which node.
+        /// The node on which the process runs.
         node: NodeId,
-        /// Which of its processes.
+        /// The process to stop.
         process: NodeProcess,
     },
-    /// Shell: the process is started, at the version that is installed.
+    /// Shell: starts a node-level process at the installed version.
     StartNodeProcess {
-        /// Which node.
+        /// The node on which the process runs.
         node: NodeId,
-        /// Which of its processes.
+        /// The process to start.
         process: NodeProcess,
     },
-    /// Shell: the machine's packages are of this version from now on; what runs keeps its version until it is started
-    /// anew.
+    /// Shell: installs packages of a Kubernetes version on a node. Running processes keep their version until they are
+    /// restarted.
     Install {
-        /// Which machine.
+        /// The node to install the packages on.
         node: NodeId,
-        /// Version of what is started from now on.
+        /// Version of processes started from now on.
         version: Version,
     },
-    /// Shell: the machine reboots; what runs on it gets SIGTERM, its disk stays.
+    /// Shell: reboots a node. Its processes get SIGTERM, and its disk is preserved.
     Reboot(NodeId),
-    /// Shell: put another manifest in place of a static pod's; the kubelet stops the old pod and starts the new one.
+    /// Shell: replaces a static pod's manifest. The kubelet stops the old pod and starts the new one.
     SwapStaticPod {
-        /// Which master.
+        /// The control-plane node.
         master: MasterId,
-        /// Which of its processes.
+        /// The process whose manifest is replaced.
         process: MasterProcess,
-        /// The manifest's version: Kubernetes' also for etcd, which comes in the version that belongs to it.
+        /// Kubernetes version of the new manifest. For etcd, it selects the etcd version bundled with that release.
         version: Version,
     },
-    /// Cloud: launch one machine more for a worker group, at its current template.
+    /// Cloud: launches an additional instance in a node pool, from the pool's current template.
     Grow {
-        /// The group.
+        /// The node pool.
         pool: PoolId,
-        /// Its place: one that no running machine of the group has.
+        /// Position of the new instance in the pool. No running instance may occupy it.
         slot: u32,
     },
-    /// Cloud: take an order to grow back that was not carried out yet; the group is as large as before.
+    /// Cloud: cancels a `Grow` that has not been fulfilled yet, restoring the pool's previous size.
     Forgo {
-        /// The group.
+        /// The node pool.
         pool: PoolId,
-        /// The place that was asked for.
+        /// The position that the cancelled `Grow` requested.
         slot: u32,
     },
-    /// Cloud: terminate a machine; its group shrinks by one, and nothing replaces it.
+    /// Cloud: terminates an instance without replacement, shrinking its node group by one.
     Retire(NodeId),
-    /// Cloud: wipe a worker and boot it at its group's current template, under the same name.
+    /// Cloud: wipes a worker's disk and boots it from its node group's current template, under the same name.
     Reimage(NodeId),
-    /// etcd: hand leadership over; without effect on a member that does not lead.
+    /// etcd: transfers leadership. Has no effect unless `from` is the leader.
     MoveLeader {
-        /// From this master's member.
+        /// The member that gives up leadership.
         from: MasterId,
-        /// To this one's; `None`: to the follower that the leader has been connected to for longest.
+        /// The new leader. `None` picks the follower that has been connected to the leader the longest.
         to: Option<MasterId>,
     },
-    /// Cloud: launch one master more at the masters' template; it joins by itself, as `kubeadm join` does it.
+    /// Cloud: launches an additional control-plane node from the control plane's template. It joins automatically, as
+    /// with `kubeadm join`.
     GrowMasters {
-        /// Its place: one that no running master has.
+        /// Position of the new node in the control plane's node group. No running node may occupy it.
         slot: u32,
     },
-    /// Cloud: take an order for one master more back that was not carried out yet.
+    /// Cloud: cancels a `GrowMasters` that has not been fulfilled yet.
     ForgoMaster {
-        /// The place that was asked for.
+        /// The position that the cancelled `GrowMasters` requested.
         slot: u32,
     },
-    /// etcd: remove a master's member from the group. Answered when etcd has.
+    /// etcd: removes a control-plane node's member from the etcd cluster. Completes when etcd has done so.
     RemoveMember(MasterId),
-    /// etcd: take a snapshot, which takes the place of the one before.
+    /// etcd: takes a snapshot, replacing the previous one.
     Snapshot,
-    /// Shell of all masters: put etcd back to its newest snapshot. Answered when its members start.
+    /// Shell, on all control-plane nodes: restores etcd from the latest snapshot. Completes when the members start.
     Restore,
-    /// API: take the soft taint for nodes that will be replaced away again.
+    /// API: removes the PreferNoSchedule taint that marks a node for replacement.
     UntaintForUpdate(NodeId),
-    /// API: take the label away that takes a node out of external load balancers.
+    /// API: removes the label that excludes a node from external load balancers.
     IncludeInBalancers(NodeId),
 }
 
-/// How an order went, told to the actor that gave it.
+/// The result of a command, delivered to the actor that issued it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// The order's number, as the actor counted them.
+    /// The sequence number that the actor gave the command.
     pub order: u32,
-    /// Done, or why not.
+    /// Success, or the reason for the failure.
     pub result: Result<(), ApiError>,
 }

@@ -1,5 +1,5 @@
-//! What nature does to a cluster, and how it is mended: one closed enum per component, composed here beside what befalls
-//! several of them.
+//! Injected faults and their repairs. Combines each component's own fault enum with the faults that affect several
+//! components.
 
 use crate::base::Span;
 use crate::world::components::api::ApiDisturbance;
@@ -12,16 +12,16 @@ use crate::world::traffic::TrafficDisturbance;
 pub use crate::world::components::cloud::{Flaw, Trouble};
 pub use crate::world::components::kubelet::{Doomed, Registry};
 
-/// A signal to a process.
+/// A termination signal sent to a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {
-    /// SIGTERM: it may take leave.
+    /// SIGTERM: the process may shut down gracefully.
     Term,
-    /// SIGKILL: it is gone at once; its sockets close.
+    /// SIGKILL: the process exits immediately and its sockets close.
     Kill,
 }
 
-/// A process of a master, in the order in which kubeadm upgrades them.
+/// A control-plane process. Variants are in the order in which kubeadm upgrades them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MasterProcess {
     /// The etcd member.
@@ -35,11 +35,11 @@ pub enum MasterProcess {
 }
 
 impl MasterProcess {
-    /// All of them, in order.
+    /// All control-plane processes, in kubeadm's upgrade order.
     pub const ALL: [MasterProcess; 4] =
         [MasterProcess::Etcd, MasterProcess::ApiServer, MasterProcess::ControllerManager, MasterProcess::Scheduler];
 
-    /// The name in reports: that of its static pod.
+    /// The name of the process's static pod, as shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
             MasterProcess::Etcd => "etcd",
@@ -50,7 +50,7 @@ impl MasterProcess {
     }
 }
 
-/// Something that happens to the cluster from outside any plan.
+/// A fault injected into the cluster, or the repair of one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[allow(
@@ -58,157 +58,158 @@ impl MasterProcess {
     reason = "the variants from the first release refer to the newer variants that document their fields"
 )]
 pub enum Disturbance {
-    /// To etcd members.
+    /// A fault or repair that affects etcd members.
     Etcd(EtcdDisturbance),
-    /// To the API path.
+    /// A fault or repair that affects the API servers or their load balancer.
     Api(ApiDisturbance),
-    /// To kubelets and containers.
+    /// A fault or repair that affects kubelets or containers.
     Kubelet(KubeletDisturbance),
-    /// To machines and their groups.
+    /// A fault or repair that affects instances or node groups.
     Cloud(CloudDisturbance),
-    /// To apps' processes and to who calls them.
+    /// A fault or repair that affects workload processes or their clients.
     Traffic(TrafficDisturbance),
-    /// A process of a master gets a signal and stays down until `StartProcess`.
+    /// Signals a control-plane process, which stays down until `StartProcess`.
     StopProcess {
-        /// Which master.
+        /// The control-plane node.
         master: MasterId,
-        /// Which of its processes.
+        /// The process to stop.
         process: MasterProcess,
-        /// The signal.
+        /// The signal to send.
         signal: Signal,
     },
-    /// The process is started again.
+    /// Restarts a control-plane process after `StopProcess`.
     StartProcess {
-        /// Which master.
+        /// The control-plane node.
         master: MasterId,
-        /// Which of its processes.
+        /// The process to start.
         process: MasterProcess,
     },
-    /// A machine loses power: everything on it falls silent, no socket closes.
+    /// Cuts a node's power. Everything on it stops responding, and no socket is closed.
     PowerOff(NodeId),
-    /// A machine comes back and boots.
+    /// Restores a node's power, and the node boots.
     PowerOn(NodeId),
-    /// Every machine of a failure domain loses power.
+    /// Cuts the power of every node in a zone.
     ZoneOff(ZoneId),
-    /// The machines of a failure domain that are without power boot.
+    /// Boots the powered-off nodes of a zone.
     ZoneOn(ZoneId),
-    /// The machine's network link goes down; what runs on it runs on.
+    /// Takes a node's network link down. Its processes keep running.
     CutLink(NodeId),
-    /// The link comes back.
+    /// Restores a node's network link.
     MendLink(NodeId),
-    /// The API path is cut in two for everybody.
+    /// Partitions all API servers, either from etcd or from their clients.
     CutApi {
-        /// Whether the servers lose etcd (true), or the clients behind the load balancer lose the servers (false).
+        /// If true, the API servers cannot reach etcd. If false, clients of the load balancer cannot reach the API
+        /// servers.
         from_etcd: bool,
     },
-    /// The path is whole again.
+    /// Heals the partition caused by `CutApi`.
     MendApi {
-        /// As in `CutApi`.
+        /// Which partition to heal: between API servers and etcd (true), or between clients and API servers (false).
         from_etcd: bool,
     },
-    /// The data of all etcd members is gone.
+    /// Destroys the data of all etcd members.
     LoseEtcd,
-    /// etcd is put back to its newest snapshot; without one, nothing happens.
+    /// Restores etcd from its latest snapshot. Does nothing if there is no snapshot.
     RestoreEtcd,
-    /// Tools that validate the cluster find nothing wrong with it, or see it as it is again.
+    /// Makes cluster validation pass regardless of the cluster's health, or makes it accurate again.
     Flatter {
-        /// Whether they are deceived.
+        /// Whether validation falsely reports a healthy cluster.
         false_health: bool,
     },
-    /// kube-proxy's process restarts; kernel rules stay.
+    /// Restarts kube-proxy on a node. Its kernel rules remain.
     RestartProxy(NodeId),
-    /// A pod's container dies.
+    /// Crashes a pod's container.
     CrashPod(PodId),
-    /// Somebody deletes a pod.
+    /// Deletes a pod, independently of the upgrade.
     DeletePod(PodId),
-    /// A master's etcd member and the others do not reach each other, or do again; all else of the machine is reached.
+    /// Partitions one etcd member from its peers, or heals that partition. The node's other traffic is unaffected.
     EtcdPeers {
-        /// Which master.
+        /// The control-plane node that runs the member.
         master: MasterId,
-        /// Whether they reach each other.
+        /// Whether the member and its peers can reach each other.
         linked: bool,
     },
-    /// The links of all machines of a failure domain go down, or come back.
+    /// Takes the network links of all nodes in a zone down, or restores them.
     ZoneLinked {
         /// The zone.
         zone: ZoneId,
-        /// Whether they are up.
+        /// Whether the links are up.
         linked: bool,
     },
-    /// The cloud's detaching of a machine's volumes hangs, or no longer.
+    /// Makes the cloud hang when detaching a node's volumes, or ends that fault.
     VolumesHang {
-        /// Which machine.
+        /// The node whose volumes are affected.
         node: NodeId,
-        /// Whether it hangs.
+        /// Whether detaching hangs.
         hang: bool,
     },
-    /// The clock of a master's machine runs at this pace, in percent of time; 100 mends it.
+    /// Makes a control-plane node's clock run fast or slow.
     ClockPace {
-        /// Which master.
+        /// The control-plane node.
         master: MasterId,
-        /// The pace.
+        /// Clock rate as a percentage of the true rate. 100 repairs the fault.
         pace: u32,
     },
-    /// The tool that runs the plan dies.
+    /// Kills the upgrade tool.
     StopPlan,
-    /// It is started again.
+    /// Restarts the upgrade tool after `StopPlan`.
     StartPlan,
-    /// A kubelet's process ends, and each start of it fails.
+    /// Stops a node's kubelet and makes every restart fail.
     FailKubelet(NodeId),
-    /// It starts again.
+    /// Ends `FailKubelet` and starts the kubelet again.
     MendKubelet(NodeId),
-    /// A machine is short of processor and disk: its kubelet and runtime take so many times as long, its pods twice as
-    /// long for a request. A factor of 1 mends it.
+    /// Starves a node of CPU and disk. Its kubelet and container runtime take `factor` times as long, and its pods take
+    /// twice as long per request.
     SlowNode {
-        /// The machine.
+        /// The node to slow down.
         node: NodeId,
-        /// How many times as long.
+        /// Slowdown factor. 1 repairs the fault.
         factor: u32,
     },
 
-    // The names of the first release for what components own today. Programs use them.
-    /// [`EtcdDisturbance::SlowDisk`].
+    // Variants from the first release, kept for library users. The components' own enums now define these faults.
+    /// Alias of [`EtcdDisturbance::SlowDisk`].
     SlowDisk { master: MasterId, fsync: Span },
-    /// [`EtcdDisturbance::CutFromLeader`].
+    /// Alias of [`EtcdDisturbance::CutFromLeader`].
     CutFromLeader(MasterId),
-    /// [`EtcdDisturbance::MendPaths`].
+    /// Alias of [`EtcdDisturbance::MendPaths`].
     MendPaths(MasterId),
-    /// [`EtcdDisturbance::CorruptMember`].
+    /// Alias of [`EtcdDisturbance::CorruptMember`].
     CorruptMember { master: MasterId, corrupt: bool },
-    /// [`ApiDisturbance::EtcdFull`].
+    /// Alias of [`ApiDisturbance::EtcdFull`].
     EtcdFull { full: bool },
-    /// [`ApiDisturbance::BalancerLags`].
+    /// Alias of [`ApiDisturbance::BalancerLags`].
     BalancerLags(Span),
-    /// [`ApiDisturbance::Overload`].
+    /// Alias of [`ApiDisturbance::Overload`].
     Overload { master: MasterId, wait: Span },
-    /// [`ApiDisturbance::BalancerFlaps`].
+    /// Alias of [`ApiDisturbance::BalancerFlaps`].
     BalancerFlaps { master: MasterId, turns: Option<(Span, Span)> },
-    /// [`KubeletDisturbance::Restart`].
+    /// Alias of [`KubeletDisturbance::Restart`].
     RestartKubelet(NodeId),
-    /// [`KubeletDisturbance::CrashSandbox`].
+    /// Alias of [`KubeletDisturbance::CrashSandbox`].
     CrashSandbox(PodId),
-    /// [`KubeletDisturbance::ContainersEnd`].
+    /// Alias of [`KubeletDisturbance::ContainersEnd`].
     ContainersEnd { whom: Doomed, after: Span, at_once: bool },
-    /// [`KubeletDisturbance::ContainersLive`].
+    /// Alias of [`KubeletDisturbance::ContainersLive`].
     ContainersLive(Doomed),
-    /// [`KubeletDisturbance::RegistryIs`].
+    /// Alias of [`KubeletDisturbance::RegistryIs`].
     RegistryIs(Registry),
-    /// [`CloudDisturbance::Trouble`].
+    /// Alias of [`CloudDisturbance::Trouble`].
     CloudTrouble(Trouble),
-    /// [`CloudDisturbance::Mends`].
+    /// Alias of [`CloudDisturbance::Mends`].
     CloudMends(Trouble),
-    /// [`CloudDisturbance::FlawedImage`].
+    /// Alias of [`CloudDisturbance::FlawedImage`].
     FlawedImage { pool: Option<PoolId>, flaw: Flaw, is: bool },
-    /// [`CloudDisturbance::HangBoot`].
+    /// Alias of [`CloudDisturbance::HangBoot`].
     HangBoot(NodeId),
-    /// [`CloudDisturbance::MendBoot`].
+    /// Alias of [`CloudDisturbance::MendBoot`].
     MendBoot(NodeId),
-    /// [`CloudDisturbance::Flap`].
+    /// Alias of [`CloudDisturbance::Flap`].
     Flap { node: NodeId, down: Span, up: Span },
-    /// [`CloudDisturbance::MendFlap`].
+    /// Alias of [`CloudDisturbance::MendFlap`].
     MendFlap(NodeId),
-    /// [`TrafficDisturbance::Deaf`].
+    /// Alias of [`TrafficDisturbance::Deaf`].
     Deaf { app: AppId, is: bool },
-    /// [`TrafficDisturbance::Dns`].
+    /// Alias of [`TrafficDisturbance::Dns`].
     Dns { answers: bool },
 }

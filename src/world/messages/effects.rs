@@ -1,4 +1,4 @@
-//! What a step may read beside its own state, and where it puts what follows.
+//! The context of a simulation step: the shared state that a component may read, and the buffers for its outputs.
 
 use crate::base::{Name, Span, Time};
 use crate::engine::{Draw, Draws, Queue};
@@ -20,166 +20,167 @@ use crate::world::tables::serving::{Serving, ServingTable};
 use crate::world::tables::targets::{Target, Targets};
 use crate::world::tables::watch::Watches;
 
-/// Reads and effects of one step. A component changes its own state and nothing else; all it causes goes through here.
+/// Shared state and output buffers for one simulation step. A component mutates only its own state; every other effect
+/// goes through this context.
 pub struct Ctx<'a> {
-    /// The moment of the event.
+    /// Simulated time of the current event.
     pub now: Time,
-    /// What was asked for.
+    /// The resolved scenario.
     pub spec: &'a Spec,
-    /// Random draws.
+    /// The seeded source of random samples.
     pub draws: &'a Draws,
-    /// The API store; read it at a cursor ([`Ctx::cursor`]) unless you are the API server.
+    /// The API object store. Every component but the API server must read it at its own watch cursor ([`Ctx::cursor`]).
     pub store: &'a Store,
-    /// Who has heard what.
+    /// The revision that each API client's watch has reached.
     pub watches: &'a Watches,
-    /// Which hosts are up and linked.
+    /// Which hosts have power and network connectivity.
     pub net: &'a Network,
-    /// What each pod's address answers.
+    /// How each pod's IP address responds to connections.
     pub serving: &'a ServingTable,
     /// When each node's lease was last renewed.
     pub pulses: &'a Pulses,
-    /// Which revision of the slices each node's kernel follows.
+    /// The EndpointSlice revision that kube-proxy has programmed on each node.
     pub rules: &'a Rules,
-    /// Until when each node's container runtime is at work.
+    /// The time until which each node's container runtime is busy.
     pub runtimes: &'a Runtimes,
     /// Where external load balancers send new connections.
     pub targets: &'a Targets,
-    /// Effects of the step.
+    /// Output buffers of the step.
     pub out: &'a mut Effects,
 }
 
-/// What a step causes.
+/// The outputs of simulation steps.
 #[derive(Clone, Debug, Default)]
 pub struct Effects {
-    /// Later events.
+    /// Scheduled future events.
     pub queue: Queue<Event>,
-    /// What observers will hear, in order.
+    /// Trace events for observers, in order.
     pub facts: Vec<Fact>,
-    /// Requests to the API, handed to the API path when the step ends.
+    /// API write requests, submitted when the step ends.
     pub requests: Vec<Request>,
-    /// Same-instant notices to other components, handed on when the step ends.
+    /// Notifications to other components, delivered without delay when the step ends.
     pub notices: Vec<Notice>,
 }
 
-/// A write to the API on its way from a client.
+/// A write request from an API client.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
-    /// Who asks.
+    /// The client that sends the request.
     pub client: ClientId,
-    /// For what.
+    /// The requested write.
     pub change: Change,
-    /// Who wants to know how it went.
+    /// Whether to deliver the result, and to which component.
     pub reply: Reply,
 }
 
-/// Who wants to know how a request went.
+/// When the sender of an API request wants to receive its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// Nobody: the watch tells of success, and failure is somebody else's to find.
+    /// No reply. The sender sees success through its watch, and failures are detected elsewhere.
     Never,
-    /// Only of failure.
+    /// Reply only if the request fails.
     OnFailure(ReplyTo),
-    /// Of both.
+    /// Reply on both success and failure.
     Always(ReplyTo),
 }
 
-/// Where an answer goes: as an event of the component that asked.
+/// The recipient of an API response, which arrives as one of that component's events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplyTo {
-    /// `KubeletEvent::Answer { node, token, result }`.
+    /// Delivered as `KubeletEvent::Answer { node, token, result }`.
     Kubelet {
-        /// The node.
+        /// The kubelet's node.
         node: NodeId,
-        /// Chosen by the kubelet.
+        /// Chosen by the kubelet to match the response to its request.
         token: u32,
     },
-    /// `ControllersEvent::Answer { master, token, result }`.
+    /// Delivered as `ControllersEvent::Answer { master, token, result }`.
     Controllers {
-        /// The master.
+        /// The controller manager's control-plane node.
         master: MasterId,
-        /// Chosen by the controllers.
+        /// Chosen by the controller manager to match the response to its request.
         token: u32,
     },
-    /// `SchedulerEvent::Answer { master, token, result }`.
+    /// Delivered as `SchedulerEvent::Answer { master, token, result }`.
     Scheduler {
-        /// The master.
+        /// The scheduler's control-plane node.
         master: MasterId,
-        /// Chosen by the scheduler.
+        /// Chosen by the scheduler to match the response to its request.
         token: u32,
     },
-    /// The operator that gave this order.
+    /// Delivered to the actor that issued the command.
     Actor {
-        /// The actor.
+        /// The actor that issued the command.
         actor: crate::world::ids::ActorId,
-        /// The order's number.
+        /// The command's sequence number.
         order: u32,
     },
 }
 
-/// How a request went.
+/// The result of an API request.
 pub type Outcome = Result<(), ApiError>;
 
-/// A same-instant notice from one component to others, carried by the world: a socket that closes, a process that
-/// dies, a kernel table that changes. What the real ones would notice without any message through the API.
+/// An immediate notification from one component to others, such as a closed socket, an exited process or changed kernel
+/// rules. It models what real components observe without going through the API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// Kubelets.
+    /// A notification from a kubelet.
     Kubelet(KubeletNotice),
-    /// A container's process has exited by itself (after SIGTERM, or crashed).
+    /// A container's process exited on its own, after SIGTERM or in a crash.
     ContainerExited(PodId),
-    /// What a pod's address answers. The world writes it to the serving table, then tells the others.
+    /// A pod's IP address now responds differently. `World` updates the serving table, then notifies other components.
     Serves(PodId, Serving),
-    /// kube-proxy: this node's kernel rules stood at the first revision of the slices and stand at the second now.
-    /// The first is 0 where there were no rules. Written to the rules table.
+    /// kube-proxy updated a node's kernel rules from the first EndpointSlice revision to the second. The first is 0 if
+    /// the node had no rules. `World` records this in the rules table.
     Rules(NodeId, Revision, Revision),
-    /// Ingress controller: its pod sends requests by the second revision of the slices, and did by the first.
+    /// An ingress controller pod updated its routes from the first EndpointSlice revision to the second.
     Routes(PodId, Revision, Revision),
-    /// External load balancer: its targets for this app have changed.
+    /// The targets of a workload's external load balancer changed.
     TargetsChanged(AppId),
-    /// External load balancer: it cuts this app's connections through a target.
+    /// A workload's external load balancer closed its connections to a target.
     Severed(AppId, Target),
-    /// API servers and their load balancer.
+    /// A notification from the API servers or their load balancer.
     Api(ApiNotice),
-    /// etcd members.
+    /// A notification from etcd.
     Etcd(EtcdNotice),
-    /// This master's process begins (true) or ends leading by its lease.
+    /// The component on this control-plane node gained (true) or lost (false) leadership.
     Leads(Component, MasterId, bool),
-    /// Machines and their groups.
+    /// A notification about an instance or node group.
     Cloud(CloudNotice),
-    /// A host's power or link has changed; the network table says how.
+    /// A host's power or network link changed. The network table has the new state.
     HostChanged(NodeId),
-    /// Static pods of masters whose manifests were swapped.
+    /// A notification about a control-plane static pod whose manifest was replaced.
     StaticPod(StaticPodNotice),
-    /// New masters that join.
+    /// A notification from a control-plane node that is joining the cluster.
     Joining(JoinNotice),
 }
 
 impl Ctx<'_> {
-    /// An event after `span`.
+    /// Schedules `event` to occur after `span`.
     pub fn after(&mut self, span: Span, event: Event) {
         self.out.queue.push(self.now + span, event);
     }
-    /// An event at `at`; a moment already past counts as now.
+    /// Schedules `event` at `at`, or now if `at` is in the past.
     pub fn at(&mut self, at: Time, event: Event) {
         self.out.queue.push(at.max(self.now), event);
     }
-    /// Tells observers.
+    /// Emits a trace event to observers.
     pub fn note(&mut self, fact: Fact) {
         self.out.facts.push(fact);
     }
-    /// Tells other components, at this instant.
+    /// Notifies other components, with no simulated delay.
     pub fn notify(&mut self, notice: Notice) {
         self.out.notices.push(notice);
     }
-    /// The draw for a decision.
+    /// Returns the deterministic random stream keyed by `purpose`, `name` and `ordinal`.
     pub fn draw(&self, purpose: Purpose, name: Name, ordinal: u64) -> Draw {
         self.draws.at(purpose as u16, name, ordinal)
     }
-    /// Sends a write to the API: through the client's token bucket, connection and server.
+    /// Sends a write to the API, through the client's rate limiter, connection and API server.
     pub fn write(&mut self, client: ClientId, change: Change, reply: Reply) {
         self.out.requests.push(Request { client, change, reply });
     }
-    /// Up to which revision a client has heard.
+    /// Returns the latest store revision that the client's watch has delivered.
     pub fn cursor(&self, client: ClientId) -> Revision {
         self.watches.cursor(client)
     }

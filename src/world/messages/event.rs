@@ -1,4 +1,4 @@
-//! What happens inside the cluster: one closed enum per component, composed here. At most 24 bytes.
+//! Simulation events. Combines each component's own event enum into one type of at most 24 bytes.
 
 use crate::world::components::{
     api::ApiEvent, balancer::BalancerEvent, cloud::CloudEvent, controllers::ControllersEvent, etcd::EtcdEvent,
@@ -8,53 +8,53 @@ use crate::world::components::{
 use crate::world::ids::{ActorId, FaultId};
 use crate::world::traffic::TrafficEvent;
 
-/// An event of a run.
+/// An entry in the simulation's event queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// etcd.
+    /// An etcd event.
     Etcd(EtcdEvent),
-    /// API servers, their load balancer, their clients' connections.
+    /// An event of the API servers, their load balancer or their clients' connections.
     Api(ApiEvent),
-    /// Controller managers.
+    /// A controller manager event.
     Controllers(ControllersEvent),
-    /// Schedulers.
+    /// A scheduler event.
     Scheduler(SchedulerEvent),
-    /// Kubelets.
+    /// A kubelet event.
     Kubelet(KubeletEvent),
-    /// kube-proxies.
+    /// A kube-proxy event.
     Proxy(ProxyEvent),
-    /// Ingress controllers.
+    /// An ingress controller event.
     Router(RouterEvent),
-    /// External load balancers of apps.
+    /// An event of a workload's external load balancer.
     Balancer(BalancerEvent),
-    /// Machines and their groups.
+    /// An event of an instance or node group.
     Cloud(CloudEvent),
-    /// Apps' processes and their users' requests.
+    /// An event of workload processes or client traffic.
     Traffic(TrafficEvent),
-    /// An actor wakes.
+    /// An actor's timer fires.
     Actor {
-        /// The actor.
+        /// The actor to wake.
         actor: ActorId,
-        /// Only the newest alarm counts.
+        /// Sequence number of the timer. All but the actor's latest timer are ignored.
         alarm: u32,
     },
-    /// The API's answer to a request reaches whoever asked.
+    /// An API response reaches the sender of the request.
     Answer {
-        /// Who asked.
+        /// The sender of the request.
         to: crate::world::messages::effects::ReplyTo,
-        /// How it went.
+        /// The result of the request.
         result: crate::world::messages::effects::Outcome,
     },
-    /// A fault strikes.
+    /// A fault is injected.
     Fault(FaultId),
     /// A fault is repaired.
     Repair(FaultId),
-    /// Static pods of masters whose manifests were swapped.
+    /// A step in replacing a control-plane static pod.
     StaticPod(StaticPodEvent),
-    /// Measuring clients.
+    /// A synthetic probe event.
     Probe(ProbeEvent),
-    /// A snapshot's data is on all masters' disks.
+    /// An etcd restore has finished writing the snapshot to every control-plane node.
     Restored,
-    /// New masters that join.
+    /// A step of a control-plane node's `kubeadm join`.
     Joining(JoinEvent),
 }

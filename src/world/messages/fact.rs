@@ -1,4 +1,5 @@
-//! What observers hear: everything that happened, in order, by those who would know it in a real cluster.
+//! Trace events (`Fact`): the ordered record of a run. Each is emitted by the component that would know about it in a
+//! real cluster.
 
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{ActorId, AppId, FaultId, GroupId, MasterId, NodeId, PodId, PoolId, ProbeId, WebhookId};
@@ -6,32 +7,32 @@ use crate::world::messages::membership::Membership;
 use crate::world::store::{ApiError, Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
-/// Why a user's request was lost.
+/// Why a client request was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Loss {
-    /// The connection was refused: an address without a listener.
+    /// The connection was refused because nothing was listening at the address.
     Refused,
-    /// An open connection was cut under the request (reset or end of file).
+    /// The connection was closed mid-request (reset or EOF).
     Reset,
-    /// Silence until the client's time-out: an address nobody answers for.
+    /// The client timed out because the destination address did not respond.
     BlackHole,
-    /// The Service had no endpoint: rejected at once.
+    /// The Service had no endpoints, so the request was rejected immediately.
     NoEndpoint,
-    /// The app was asked for more than it can do in time.
+    /// The workload received more requests than it could serve in time.
     Overload,
-    /// A long stream broke.
+    /// A long-lived stream was cut.
     StreamDropped,
     /// The external load balancer had no target.
     NoTarget,
-    /// The app answered with an error (5xx) of its own making.
+    /// The workload itself returned a 5xx error.
     ServerError,
-    /// The Service's name was not resolved.
+    /// DNS lookup of the Service's name failed.
     Dns,
 }
 
 impl Loss {
-    /// All of them, in order.
+    /// All causes of loss, in declaration order.
     pub const ALL: [Loss; 9] = [
         Loss::Refused,
         Loss::Reset,
@@ -44,7 +45,7 @@ impl Loss {
         Loss::Dns,
     ];
 
-    /// The name in reports.
+    /// The name shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Loss::Refused => "refused",
@@ -75,19 +76,19 @@ impl Loss {
     }
 }
 
-/// Why a group got no machine.
+/// Why a node group failed to launch an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Refusal {
-    /// The account's quota is spent.
+    /// The cloud account's instance quota is exhausted.
     Quota,
-    /// The zone has none left.
+    /// The zone has insufficient capacity.
     Zone,
-    /// It was launched and came to nothing.
+    /// The instance was launched but failed to start.
     Failed,
 }
 
 impl Refusal {
-    /// In words.
+    /// The description shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Refusal::Quota => "the cloud account's instance quota is exhausted",
@@ -97,34 +98,34 @@ impl Refusal {
     }
 }
 
-/// A state of a unit in a plan.
+/// The phase that a node, node group or cluster is in during an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum StepPhase {
-    /// Marked for its turn.
+    /// Marked for a later upgrade.
     Premarked,
-    /// Waits for extra capacity.
+    /// Waiting for surge capacity.
     SurgeWait,
-    /// Cordoned.
+    /// The node is cordoned.
     Cordoned,
     /// Pods are being evicted.
     Draining,
-    /// Left its load balancers; waits.
+    /// The node is being removed from its load balancers, or waits before it is shut down.
     Detaching,
     /// Being replaced, or upgraded in place.
     Transition,
-    /// The new machine boots.
+    /// The new instance is booting.
     Booting,
-    /// The new machine joins.
+    /// The new node is joining the cluster.
     Joining,
-    /// A check of the cluster stands between it and the next.
+    /// Waiting for a cluster health check to pass before the upgrade continues.
     Gate,
-    /// A wait after it.
+    /// Pausing after the upgrade step (soak time).
     Soak,
 }
 
 impl StepPhase {
-    /// The name in reports.
+    /// The name shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
             StepPhase::Premarked => "premarked",
@@ -141,30 +142,30 @@ impl StepPhase {
     }
 }
 
-/// What a step of a plan is about.
+/// The part of the cluster that an upgrade step applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Unit {
-    /// One machine.
+    /// One node.
     Node(NodeId),
-    /// A whole group of workers.
+    /// A whole node pool.
     Pool(PoolId),
-    /// All masters.
+    /// All control-plane nodes.
     Masters,
     /// The whole cluster.
     Cluster,
 }
 
-/// How far an app's progressive delivery has come.
+/// The stage that a workload's progressive delivery has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RolloutStage {
     /// The new version's ReplicaSet is created.
     Began,
-    /// The new version gets another share of the requests.
+    /// The new version's share of the traffic changed.
     Weighted,
-    /// No progress within its deadline.
+    /// The rollout made no progress within its deadline.
     Late,
-    /// The new version passed, and becomes the stable one.
+    /// The new version passed and is promoted to stable.
     Promoted,
     /// All requests go back to the stable version.
     Aborted,
@@ -172,7 +173,7 @@ pub enum RolloutStage {
     Completed,
 }
 
-/// Something that happened. Facts are emitted in order and hashed into a run's digest in that order.
+/// A trace event. Trace events are hashed into the run's digest in the order in which they are emitted.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[expect(missing_docs, reason = "each field is named after the id that it holds, so it needs no documentation")]
 #[non_exhaustive]
@@ -181,49 +182,49 @@ pub enum Fact {
     PodCreated { pod: PodId },
     /// A pod was bound to a node.
     PodBound { pod: PodId, node: NodeId },
-    /// A pod's container runs.
+    /// A pod's container started.
     PodStarted { pod: PodId },
-    /// A pod's process found no API server that serves what it reads: it never gets ready.
+    /// A pod's process needs an API version that its API server no longer serves, so the pod never becomes ready.
     ApiMissed { pod: PodId },
-    /// A pod's image could not be pulled: the registry answers with errors.
+    /// A pod's image pull failed because the registry returns errors.
     PullFailed { pod: PodId },
-    /// A pod's process listens.
+    /// A pod's process started listening on its port.
     PodListens { pod: PodId },
-    /// The API says the pod is Ready, or no longer.
+    /// A pod's Ready condition changed in the API.
     PodReady { pod: PodId, ready: bool },
-    /// Deletion of a pod was asked for.
+    /// Deletion of a pod was requested.
     PodDeleting { pod: PodId },
     /// A pod's process got SIGTERM.
     PodTerminating { pod: PodId },
-    /// A pod's process was killed at the end of its grace.
+    /// A pod's process was killed at the end of its termination grace period.
     PodKilled { pod: PodId },
     /// A pod's process has exited.
     PodExited { pod: PodId },
-    /// A pod's sandbox is gone: its address is silent.
+    /// A pod's sandbox was removed, so its IP address no longer responds.
     PodSilent { pod: PodId },
     /// A pod's container is restarted by the kubelet.
     PodRestarted { pod: PodId },
-    /// A pod's object is gone.
+    /// A Pod object was removed from the API.
     PodGone { pod: PodId },
-    /// What the slices say of a pod.
+    /// A pod's state in its Service's EndpointSlices changed.
     EndpointSet { pod: PodId, endpoint: Endpoint },
-    /// A node's kernel rules follow the slices of an app up to now.
+    /// kube-proxy programmed a workload's EndpointSlice changes into a node's kernel rules.
     RulesProgrammed { node: NodeId, app: AppId },
-    /// A group was refused a machine for this place; it will ask again.
+    /// The cloud refused to launch an instance at position `slot` of a node group. The group will retry.
     LaunchRefused { pool: Option<PoolId>, slot: u32, why: Refusal },
-    /// A machine was launched.
+    /// An instance was launched.
     MachineLaunched { node: NodeId },
-    /// A machine shuts down.
+    /// An instance began to shut down.
     MachineStopping { node: NodeId },
-    /// A machine is off.
+    /// An instance has powered off.
     MachineOff { node: NodeId },
-    /// A machine's kubelet runs.
+    /// An instance has booted and its kubelet is running.
     MachineUp { node: NodeId },
-    /// An app's autoscaler has set its `spec.replicas`.
+    /// A workload's autoscaler set its `spec.replicas`.
     AppScaled { app: AppId, replicas: u32 },
     /// A Node object was created.
     NodeRegistered { node: NodeId, version: Version },
-    /// A node's Ready condition.
+    /// A node's Ready condition changed.
     NodeReadyIs { node: NodeId, ready: NodeReady },
     /// A node was cordoned or uncordoned.
     NodeCordoned { node: NodeId, unschedulable: bool },
@@ -231,13 +232,13 @@ pub enum Fact {
     NodeDeleted { node: NodeId },
     /// An eviction was granted.
     Evicted { pod: PodId },
-    /// The scheduler deletes a pod so that another finds room.
+    /// The scheduler preempted `pod` to free capacity for the pod `by`.
     PodPreempted { pod: PodId, by: PodId },
     /// A rollout made no progress for its `progressDeadlineSeconds`.
     RolloutStalled { app: AppId },
     /// An eviction was refused.
     EvictionRefused { pod: PodId, error: ApiError },
-    /// An etcd member runs.
+    /// An etcd member started.
     MemberStarted { member: MasterId },
     /// An etcd member has stopped.
     MemberStopped { member: MasterId },
@@ -245,64 +246,67 @@ pub enum Fact {
     MemberLeads { member: MasterId, term: u64 },
     /// An etcd leader stepped down, stopped, or lost its quorum.
     MemberYields { member: MasterId, term: u64 },
-    /// An etcd member's standing in its group has changed.
+    /// An etcd member became a voter or a learner, or was removed.
     MemberIs { member: MasterId, standing: Membership },
-    /// An etcd member of this version does not start in a cluster of that version.
+    /// An etcd member refused to start because its `version` is incompatible with the `cluster` version.
     MemberRefused { member: MasterId, version: Version, cluster: Version },
     /// An etcd member has found its data corrupt and does not start.
     MemberCorrupt { member: MasterId },
     /// A snapshot of etcd was taken.
     SnapshotTaken,
-    /// etcd was put back to a snapshot of this age: writes lost, pods that are gone and that are back, nodes gone.
+    /// etcd was restored from a snapshot that was `age` old. The other fields count lost writes, pods that disappeared
+    /// (`gone`), deleted pods that reappeared (`back`) and nodes that disappeared.
     Restored { age: Span, writes: u64, gone: u32, back: u32, nodes: u32 },
-    /// How many etcd voters are up and connected, of how many.
+    /// `up` of etcd's `voters` voting members are running and connected.
     QuorumIs { up: u32, voters: u32 },
-    /// An API server is ready for all.
+    /// An API server became ready.
     ServerReady { master: MasterId },
     /// An API server got SIGTERM.
     ServerStopping { master: MasterId },
-    /// An API server is gone.
+    /// An API server's process exited.
     ServerStopped { master: MasterId },
-    /// The API load balancer sends new connections to a server, or no longer.
+    /// The API load balancer started (`used`) or stopped sending new connections to a server.
     ServerInRotation { master: MasterId, used: bool },
-    /// New API requests through the load balancer: of how many servers in rotation how many would answer. Without those
-    /// whose connections it makes elsewhere.
+    /// Of the `in_rotation` servers behind the API load balancer, `answering` would serve a new request. Servers that
+    /// the load balancer would skip by retrying on another server are not counted.
     ApiServes { answering: u32, in_rotation: u32 },
-    /// A standing client of the API is served from now on (its connection stands, its writes are stored), or no longer.
-    /// Kubelets and proxies count as served through less than 5 s without etcd: they lack nothing yet.
+    /// A long-lived API client gained or lost service, meaning that it is connected and its writes are stored. Kubelets
+    /// and kube-proxies still count as served during an etcd outage of less than 5 s, which does not affect them.
     ClientServed { client: ClientKind, served: bool },
     /// A client's request to the API failed.
     ApiFailed { error: ApiError },
     /// A connection broke the version skew policy.
     SkewBroken { master: MasterId, server: Version, client: Version },
-    /// A lease changed hands.
+    /// A control-plane component acquired its leader-election lease.
     LeaseTaken { component: Component, master: MasterId },
-    /// A process lost or gave up its lease.
+    /// A control-plane component lost or released its leader-election lease.
     LeaseLost { component: Component, master: MasterId },
-    /// A step of a plan entered a phase.
+    /// An upgrade step entered a phase.
     StepBegan { actor: ActorId, unit: Unit, phase: StepPhase },
-    /// A step's phase ended.
+    /// An upgrade step finished a phase.
     StepEnded { actor: ActorId, unit: Unit, phase: StepPhase },
-    /// A plan has ended.
+    /// An actor's plan ended, either completed or not.
     PlanEnded { actor: ActorId, completed: bool },
     /// Requests were lost. `since` is when the first of them was sent.
     RequestsLost { group: GroupId, pod: Option<PodId>, loss: Loss, count: u64, since: Time },
-    /// For this long before now, a request of this group could have been lost at this pod, whatever the rate.
+    /// For the last `lasting`, this client group was at risk of dropping requests at `pod`, regardless of its request
+    /// rate.
     Exposed { group: GroupId, pod: Option<PodId>, loss: Loss, lasting: Span },
-    /// Exposure began for a group: some of its requests can be lost from now on.
+    /// A client group is now at risk of dropping requests.
     ExposureBegan { group: GroupId, pod: Option<PodId>, loss: Loss },
-    /// That exposure is over.
+    /// The risk of dropping requests that `ExposureBegan` reported has ended.
     ExposureEnded { group: GroupId, pod: Option<PodId>, loss: Loss },
-    /// A fault struck.
+    /// A fault was injected.
     FaultStruck { fault: FaultId },
     /// A fault was repaired.
     FaultRepaired { fault: FaultId },
-    /// An ingress controller sends requests by the slices of an app up to now.
+    /// An ingress controller applied a workload's EndpointSlice changes to its routes.
     RouterFollows { pod: PodId, app: AppId },
-    /// Nobody answered for an admission webhook; the write passes all the same (`ignored`), or is refused.
+    /// An admission webhook call failed. The write was admitted anyway if `ignored`, and rejected otherwise.
     WebhookFailed { webhook: WebhookId, master: MasterId, loss: Loss, ignored: bool },
-    /// An app's rollout has come to a stage at which its new version gets this percentage of the requests.
+    /// A workload's rollout reached `stage`, with `percent` of the traffic going to the new version.
     RolloutIs { app: AppId, stage: RolloutStage, percent: u32 },
-    /// A measuring client's request has ended, `took` after it was `sent`; no target: it went to the load balancer.
+    /// A synthetic probe's request finished `took` after it was `sent`. A `target` of `None` means the API load
+    /// balancer.
     Probed { probe: ProbeId, target: Option<MasterId>, sent: Time, result: Result<(), ApiError>, took: Span },
 }

@@ -1,21 +1,20 @@
-//! Who belongs to etcd's group, and how that is changed: the words in which a joining master, an operator's tool and
-//! etcd speak of it.
+//! etcd membership states and changes, shared by etcd, joining control-plane nodes and upgrade tools.
 
 use crate::world::ids::MasterId;
 
-/// What a member is in its group.
+/// A member's status in the etcd cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Membership {
-    /// It counts for majorities.
+    /// A voting member, which counts toward quorum.
     Voter,
-    /// It only follows.
+    /// A non-voting member that only replicates the log.
     Learner,
-    /// It was there and is no more.
+    /// A former member.
     Removed,
 }
 
 impl Membership {
-    /// In words.
+    /// Describes the change to this status, for reports.
     pub const fn name(self) -> &'static str {
         match self {
             Membership::Voter => "became a voting member",
@@ -25,21 +24,21 @@ impl Membership {
     }
 }
 
-/// A change of the group.
+/// A change to etcd's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberChange {
-    /// A member that votes at once.
+    /// Adds a member that votes immediately.
     AddVoter(MasterId),
-    /// A member that only follows until it is promoted.
+    /// Adds a member that does not vote until it is promoted.
     AddLearner(MasterId),
-    /// A learner may vote.
+    /// Promotes a learner to a voting member.
     Promote(MasterId),
-    /// A member belongs to the group no more.
+    /// Removes a member from the etcd cluster.
     Remove(MasterId),
 }
 
 impl MemberChange {
-    /// Whom it is about.
+    /// The member that the change applies to.
     pub fn member(self) -> MasterId {
         match self {
             MemberChange::AddVoter(member)
@@ -48,7 +47,7 @@ impl MemberChange {
             | MemberChange::Remove(member) => member,
         }
     }
-    /// What the member is by it.
+    /// The member's status after the change.
     pub fn standing(self) -> Membership {
         match self {
             MemberChange::AddVoter(_) | MemberChange::Promote(_) => Membership::Voter,
@@ -58,31 +57,31 @@ impl MemberChange {
     }
 }
 
-/// Why a change is refused. The words are etcd's own (`api/v3rpc/rpctypes/error.go`).
+/// Why etcd rejects a membership change. The messages are etcd's own (`api/v3rpc/rpctypes/error.go`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MemberRefusal {
     /// No member serves requests.
     #[error("etcdserver: no leader")]
     NoLeader,
-    /// Too few members have ever started for a majority of the group as it would be.
+    /// Too few members have started to form a quorum after the change.
     #[error("etcdserver: re-configuration failed due to not enough started members")]
     NotEnoughStarted,
-    /// Too few members are connected, or one has not been for long enough.
+    /// Too few members are connected, or a member has not been connected for long enough.
     #[error("etcdserver: unhealthy cluster")]
     Unhealthy,
     /// There is a learner already.
     #[error("etcdserver: too many learner members in cluster")]
     TooManyLearners,
-    /// It has not caught up.
+    /// The learner has not caught up with the leader.
     #[error("etcdserver: can only promote a learner member which is in sync with leader")]
     NotInSync,
-    /// The group has members of a version without learners.
+    /// Some members run an etcd version that does not support learners.
     #[error("etcdserver: the cluster version has no learners")]
     NoLearners,
-    /// There is no such member, or it is no learner.
+    /// The member does not exist, or the member to promote is not a learner.
     #[error("etcdserver: member not found")]
     NotFound,
-    /// It belongs to the group already, or the group is full.
+    /// The member already exists, or the etcd cluster has its maximum number of members.
     #[error("etcdserver: member already exists")]
     Exists,
     /// Another change is not committed yet.

@@ -1,5 +1,5 @@
-//! The words in which the cluster is spoken to and speaks: an operator commands, nature disturbs, components cause
-//! events and effects, observers hear facts.
+//! The simulated cluster's inputs and outputs: operator commands, injected faults, component events and effects, and
+//! trace events for observers.
 
 pub mod command;
 pub mod disturbance;

@@ -1,4 +1,4 @@
-//! What an actor outside the cluster can see: what the API and the cloud would answer it now.
+//! The view of the cluster that external actors get: what the Kubernetes API and the cloud API would return now.
 
 use crate::base::{Id, Name, Time, Version};
 use crate::engine::{Draw, Draws};
@@ -12,69 +12,69 @@ use crate::world::store::{ApiError, NodeObject, PodObject, Store};
 use crate::world::tables::census::Census;
 use crate::world::traffic::{Served, Traffic};
 
-/// A machine as the cloud's API shows it.
+/// An instance (VM) as the cloud API reports it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Instance {
-    /// Its worker group; `None` for masters.
+    /// The instance's node pool, or `None` for the control plane.
     pub pool: Option<PoolId>,
-    /// For masters: whose place it takes.
+    /// The control-plane replica that the instance hosts, if any.
     pub master: Option<MasterId>,
-    /// Its place in the group, from 0; a replacement takes over the place.
+    /// Zero-based position in the node group. A replacement instance takes over the position.
     pub slot: u32,
-    /// Its failure domain.
+    /// The instance's zone.
     pub zone: ZoneId,
-    /// The template version it was launched with, or what was installed since.
+    /// The Kubernetes version that the instance was launched with, or the one installed later.
     pub version: Version,
-    /// Whether it was detached from its group.
+    /// Whether the instance was detached from its node group.
     pub detached: bool,
-    /// Whether it is running (launched, and no termination asked for).
+    /// True from launch until termination is requested.
     pub running: bool,
-    /// Name in reports, such as `master-1` or `workers-2`; a replacement has a dash and a count behind it.
+    /// Name in reports, such as `master-1` or `workers-2`. A replacement's name ends in a dot and a counter.
     pub label: String,
 }
 
-/// A launch that a group was refused, as the cloud's API shows the group's last activity.
+/// A failed instance launch, as the cloud API reports it in the node group's latest activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RefusedLaunch {
-    /// Whose; `None` for masters.
+    /// The node pool, or `None` for the control plane.
     pub pool: Option<PoolId>,
-    /// For which place.
+    /// The position in the node group that the instance was to fill.
     pub slot: u32,
-    /// In which zone it was asked for.
+    /// The zone in which the launch was requested.
     pub zone: ZoneId,
-    /// Why.
+    /// The reason for the failure.
     pub why: Refusal,
 }
 
-/// A static pod of a master, as its kubelet's mirror pod shows it; etcd's also as its health endpoint does.
+/// A control-plane static pod, as its mirror pod reports it. For etcd, this includes the health endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StaticPod {
-    /// Version of the manifest that it was started from.
+    /// Version of the manifest that the pod was started from.
     pub version: Version,
-    /// Whether it is Ready; of etcd, whether the member serves requests through a leader with a quorum.
+    /// Whether the pod is Ready. For etcd, whether the member can serve requests through a leader that has quorum.
     pub ready: bool,
-    /// Whether its process runs, as a shell on the master sees it.
+    /// Whether the process is running, as seen from a shell on the node.
     pub runs: bool,
 }
 
 /// etcd's members, as `etcdctl member list` and `endpoint status` show them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MemberList {
-    /// The member that leads, if one does.
+    /// The current leader, if any.
     pub leader: Option<MasterId>,
-    /// Voters, as bits.
+    /// Bitmask of voting members, indexed by `MasterId`.
     pub voters: u64,
-    /// Learners, as bits.
+    /// Bitmask of learners, indexed by `MasterId`.
     pub learners: u64,
 }
 
 impl MemberList {
-    /// So many voters, the first of which leads.
+    /// Creates a list of `voters` voting members, with the first as leader.
     pub fn of(voters: u32) -> MemberList {
         let all = (0..voters).fold(0, |set, member| set | 1 << member);
         MemberList { leader: (voters > 0).then_some(MasterId(0)), voters: all, learners: 0 }
     }
-    /// What a master's member is; nothing, if it has none.
+    /// The status of a control-plane node's etcd member, or `None` if the node has no member.
     pub fn standing(self, master: MasterId) -> Option<Membership> {
         let bit = 1_u64.checked_shl(master.0).unwrap_or(0);
         match (self.voters & bit != 0, self.learners & bit != 0) {
@@ -83,73 +83,73 @@ impl MemberList {
             (false, false) => None,
         }
     }
-    /// All members.
+    /// All members, both voters and learners.
     pub fn members(self) -> impl Iterator<Item = MasterId> {
         let all = self.voters | self.learners;
         (0..u64::BITS).filter(move |member| all & (1 << member) != 0).map(MasterId)
     }
 }
 
-/// The versions that a plan brings the cluster to.
+/// The target versions of an upgrade step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Goal {
-    /// The control plane.
+    /// Target version of the control plane.
     pub plane: Version,
-    /// Workers.
+    /// Target version of the workers.
     pub nodes: Version,
-    /// What the control plane came from at this hop: where a way back leads.
+    /// The control plane's version before this upgrade step, which a rollback returns to.
     pub before: Version,
 }
 
 impl Goal {
-    /// In one step, workers too.
+    /// The goal of upgrading both control plane and workers to the final version in one step.
     pub fn of(plane: &ControlPlaneSpec) -> Goal {
         Goal { plane: plane.to, nodes: plane.to, before: plane.from }
     }
 }
 
-/// What an actor that polls looks at.
+/// The state that a polling actor is waiting to see change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sight {
-    /// Whether this pod's object is gone.
+    /// Whether this Pod object has been removed.
     End(PodId),
-    /// Machines and Node objects.
+    /// Instances and Node objects.
     Machines,
-    /// Anything that the API or the cloud would show.
+    /// Anything that the Kubernetes API or the cloud API reports.
     Anything,
-    /// The static pods of masters, etcd's members among them.
+    /// The control plane's static pods, including etcd members.
     ControlPlane,
 }
 
-/// What has changed that an actor could see.
+/// Which kinds of state visible to actors have changed.
 #[derive(Clone, Debug, Default)]
 pub struct Changes {
-    /// Anything has.
+    /// Something that the Kubernetes API or the cloud API reports has changed.
     pub any: bool,
-    /// Machines or Node objects have.
+    /// Instances or Node objects have changed.
     pub machines: bool,
-    /// Whether the API answers has, and with it all that it shows.
+    /// API availability has changed, which affects every view of the API.
     pub api: bool,
-    /// Pods whose objects went.
+    /// Pods whose objects were removed.
     pub ended: Vec<PodId>,
-    /// Static pods of masters, or whether etcd's members serve, have.
+    /// Control-plane static pods, or the health of etcd members, have changed.
     pub control_plane: bool,
 }
 
 impl Changes {
-    /// Everything may have changed.
+    /// Marks everything as possibly changed.
     pub fn all(&mut self) {
         (self.any, self.machines, self.api, self.control_plane) = (true, true, true, true);
     }
-    /// Whether machines, Node objects or static pods have, or whether the API shows them.
+    /// Whether instances, Node objects, static pods or API availability have changed.
     pub fn are_of_machines(&self) -> bool {
         self.machines || self.api || self.control_plane
     }
-    /// Whether there is anything that some actor could see.
+    /// Whether any change is visible to some actor.
     pub fn is_something(&self) -> bool {
         self.any || self.control_plane
     }
-    /// Whether somebody who looks at this would see anything new.
+    /// Whether an actor that polls `sight` could see a change.
     pub fn concern(&self, sight: Sight) -> bool {
         self.api
             || match sight {
@@ -161,79 +161,79 @@ impl Changes {
     }
 }
 
-/// The API's and the cloud's answers at one moment.
+/// What the Kubernetes API and the cloud API report at one point in time.
 #[derive(Clone, Copy)]
 pub struct Reported<'a> {
-    /// The moment.
+    /// The current simulated time.
     pub now: Time,
-    /// Whether the actor's API requests would be answered; with an error, every API view below is out of reach.
+    /// Whether the actor can reach the API. On an error, the actor must not rely on any API data in this view.
     pub api: Result<(), ApiError>,
-    /// What was asked for.
+    /// The resolved scenario.
     pub spec: &'a Spec,
-    /// Where the plan is to bring the cluster.
+    /// The target versions of the upgrade.
     pub goal: Goal,
-    /// Whether a validation of the cluster passes whatever is wrong with it.
+    /// Whether an injected fault makes cluster validation pass regardless of the cluster's health.
     pub flattered: bool,
     /// etcd's members.
     pub members: MemberList,
-    /// Another one whenever machines, Node objects or static pods have changed; none where nobody counts.
+    /// Changes whenever instances, Node objects or static pods change. `None` if no such counter is available.
     pub mark: Option<u64>,
-    /// Another one whenever a group has one machine more or less; none where nobody counts.
+    /// Changes whenever a node group gains or loses an instance. `None` if no such counter is available.
     pub fleet: Option<u64>,
     pub(crate) store: &'a Store,
     pub(crate) instances: &'a crate::base::IdVec<NodeId, Instance>,
     pub(crate) census: &'a Census,
-    /// For each master: its static pods, in the order of [`MasterProcess`].
+    /// The static pods of each control-plane node, in the order of [`MasterProcess`].
     pub(crate) static_pods: &'a [[StaticPod; 4]],
     pub(crate) refused: &'a [RefusedLaunch],
-    /// By how many machines each worker group is asked to be larger than the scenario has it.
+    /// Each node pool's desired size minus its size in the scenario.
     pub(crate) grown: &'a crate::base::IdVec<PoolId, i32>,
-    /// Targets of the API's load balancer, as bits.
+    /// Bitmask of the API load balancer's targets, indexed by `MasterId`.
     pub(crate) balanced: u64,
     pub(crate) draws: &'a Draws,
-    /// What the apps' metrics are made from; none on a stage without traffic.
+    /// The source of workload metrics. `None` if traffic is not simulated.
     pub(crate) traffic: Option<&'a Traffic>,
 }
 
 impl<'a> Reported<'a> {
-    /// The version that machines of this group are to have; `None`: masters.
+    /// The target version for a node pool, or for the control plane if `pool` is `None`.
     pub fn target(&self, pool: Option<PoolId>) -> Version {
         if pool.is_some() { self.goal.nodes } else { self.goal.plane }
     }
-    /// All machines the cloud ever launched, in order; look at `running`.
+    /// All instances ever launched, in launch order. Check `running` to exclude terminated ones.
     pub fn instances(&self) -> impl Iterator<Item = (NodeId, &'a Instance)> + use<'a> {
         self.instances.entries()
     }
-    /// How many machines the cloud ever launched; their ids count from 0.
+    /// The number of instances ever launched. Their ids are consecutive from 0.
     pub fn machines(&self) -> usize {
         self.instances.len()
     }
-    /// Launches that the cloud has refused, and that their groups will ask for again.
+    /// Failed instance launches that their node groups will retry.
     pub fn refused(&self) -> &'a [RefusedLaunch] {
         self.refused
     }
-    /// How many machines a worker group is asked to have now, as its cloud shows it: others may have resized it.
+    /// A node pool's current desired size in the cloud API. Other actors may have resized the pool.
     pub fn size(&self, pool: PoolId) -> u32 {
         self.spec.pools[pool].count.saturating_add_signed(self.grown[pool])
     }
-    /// Whether a master is a target of the API's load balancer still, on its way out included.
+    /// Whether a control-plane node is a target of the API load balancer, including while it is being deregistered.
     pub fn is_balanced(&self, master: MasterId) -> bool {
         self.balanced & 1_u64.checked_shl(master.0).unwrap_or(0) != 0
     }
-    /// The machines that a group would terminate, one after another, if it shrank by so many.
+    /// The instances that a node pool would terminate, in order, if it scaled in by `count`.
     pub fn scale_in(&self, pool: PoolId, count: usize) -> Vec<NodeId> {
         crate::world::scale_in::leavers(self.instances, pool, self.spec.pools[pool].group.scale_in, count)
     }
-    /// One machine.
+    /// The instance with this id.
     pub fn instance(&self, node: NodeId) -> &'a Instance {
         &self.instances[node]
     }
-    /// The machine's Node object, if it has one.
+    /// The instance's Node object, if it has one.
     pub fn node(&self, node: NodeId) -> Option<&'a NodeObject> {
         let object = self.store.nodes().now(node);
         object.exists.then_some(object)
     }
-    /// Pods bound to a node whose objects exist.
+    /// The existing pods bound to a node.
     pub fn pods_on(&self, node: NodeId) -> &'a [PodId] {
         self.store.pods_on(node)
     }
@@ -241,11 +241,11 @@ impl<'a> Reported<'a> {
     pub fn is_of_daemon_set(&self, pod: PodId) -> bool {
         self.spec.apps[self.store.pods().app(pod)].is_daemon()
     }
-    /// How many pods an app should have now.
+    /// The desired number of pods of a workload.
     pub fn pods_wanted(&self, app: AppId) -> u32 {
         let asked = &self.spec.apps[app];
         if asked.keeper == Keeper::Nobody {
-            // Nothing says that there were more.
+            // Bare pods have no controller that records a desired count.
             let live = |pod: &&PodId| self.store.pods().now(**pod).is_live();
             return self.store.pods_of(app).iter().filter(live).count() as u32;
         }
@@ -273,7 +273,7 @@ impl<'a> Reported<'a> {
         let object = self.store.pods().now(pod);
         (!object.gone).then_some(object)
     }
-    /// All pods of apps whose priority class is critical, existing ones only.
+    /// All existing pods of workloads with a critical priority class.
     pub fn critical_pods(&self) -> impl Iterator<Item = PodId> + use<'a> {
         let store = self.store;
         self.spec
@@ -282,25 +282,25 @@ impl<'a> Reported<'a> {
             .filter(|(_, app)| app.critical)
             .flat_map(move |(app, _)| store.pods_of(app).iter().copied())
     }
-    /// Whether a master's API server, controller manager and scheduler pods are Ready, as its kubelet reports.
+    /// Whether a control-plane node's API server, controller manager and scheduler pods are all Ready.
     pub fn static_pods_ready(&self, master: MasterId) -> bool {
         let [_, server, manager, scheduler] = self.static_pods[master.index()];
         server.ready && manager.ready && scheduler.ready
     }
-    /// One static pod of a master.
+    /// The state of one static pod on a control-plane node.
     pub fn static_pod(&self, master: MasterId, process: MasterProcess) -> StaticPod {
         self.static_pods[master.index()][process as usize]
     }
-    /// The draw for what an actor or its tool does: when somebody looks first, which machine comes next, how long a
-    /// command takes.
+    /// Returns the random stream for an actor's decision, such as the time of its first poll, the next node to upgrade
+    /// or the duration of a command.
     pub fn draw(&self, purpose: Purpose, name: Name, ordinal: u64) -> Draw {
         self.draws.at(purpose as u16, name, ordinal)
     }
-    /// What the pods of a ReplicaSet answer users now, as their metrics would show it; nothing without requests.
+    /// The current request metrics of a ReplicaSet's pods, or `None` if they receive no requests.
     pub fn served_by(&self, app: AppId, set: SetId) -> Option<Served> {
         self.traffic.and_then(|traffic| traffic.served_by(app, set, self.spec))
     }
-    /// The API's store as it answers reads (for budgets and the like).
+    /// The API object store, for reading PodDisruptionBudgets and other objects.
     pub fn store(&self) -> &'a Store {
         self.store
     }
