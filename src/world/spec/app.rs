@@ -1,4 +1,5 @@
-//! Workloads: a Deployment, StatefulSet or DaemonSet, its pods' manners, its budget and its Service.
+//! Workload configuration: a Deployment, StatefulSet or DaemonSet, with its pod behaviour, PodDisruptionBudget and
+//! Service.
 
 use super::cluster::OnDown;
 use crate::base::{IntOrPercent, Rate, Ratio, Span};
@@ -6,29 +7,30 @@ use crate::engine::Dist;
 use crate::world::behaviour::removed_apis::RemovedApi;
 use crate::world::ids::{AppId, PoolId};
 
-/// What the app's process does at SIGTERM.
+/// How a workload's process reacts to SIGTERM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnSigterm {
-    /// Exits at once; requests under way and open connections are cut.
+    /// Exits immediately, cutting in-flight requests and open connections.
     Exit,
-    /// Stops accepting, closes idle kept-alive connections, finishes the rest (Go's `Server.Shutdown`).
+    /// Stops accepting connections, closes idle keep-alive connections and finishes in-flight requests (Go's
+    /// `Server.Shutdown`).
     CloseIdle,
-    /// Announces the close on each connection first (`Connection: close`, GOAWAY), then as `CloseIdle`.
+    /// First announces the close on each connection (`Connection: close`, GOAWAY), then behaves like `CloseIdle`.
     Drain,
-    /// Goes on as before until SIGKILL (a shell as process 1).
+    /// Ignores SIGTERM and keeps serving until SIGKILL, as when PID 1 is a shell.
     Ignore,
 }
 
 /// How a preStop hook waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PreStopKind {
-    /// `exec` of `sleep`: costs the start of a process, too.
+    /// An `exec` hook that runs `sleep`. Starting that process adds to the delay.
     Exec,
     /// The kubelet's own `sleep` action (from 1.30).
     Sleep,
 }
 
-/// A probe of the kubelet. Source of the defaults: core/v1 `SetDefaults_Probe`.
+/// A kubelet probe (readiness, liveness or startup). Source of the defaults: core/v1 `SetDefaults_Probe`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProbeSpec {
     /// `initialDelaySeconds`.
@@ -43,33 +45,33 @@ pub struct ProbeSpec {
     pub failures: u32,
 }
 
-/// How strictly an app's pods keep apart.
+/// How a workload's pods are distributed over nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Spread {
-    /// As the scheduler's soft default has it.
+    /// The scheduler's default soft topology spread constraints.
     Default,
-    /// No wish: the scheduler may stack them.
+    /// No spreading preference: the scheduler may put several pods on one node.
     None,
-    /// All on the node that takes the first (pod affinity to itself).
+    /// All pods run on the same node as the first (pod affinity to the workload itself).
     Together,
     /// `topologySpreadConstraints` over hosts, DoNotSchedule, with this `maxSkew`.
     Hosts(u32),
-    /// The same over zones.
+    /// `topologySpreadConstraints` over zones, DoNotSchedule, with this `maxSkew`.
     Zones(u32),
     /// Required anti-affinity on hosts.
     OnePerHost,
 }
 
-/// `unhealthyPodEvictionPolicy` of a budget (beta-on from 1.27).
+/// A PodDisruptionBudget's `unhealthyPodEvictionPolicy` (beta and enabled by default from 1.27).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnhealthyEviction {
-    /// A pod that is not Ready may go only while the budget's app is healthy enough.
+    /// A pod that is not Ready can be evicted only while the PodDisruptionBudget has enough healthy pods.
     IfHealthyBudget,
-    /// A pod that is not Ready may always go.
+    /// A pod that is not Ready can always be evicted.
     AlwaysAllow,
 }
 
-/// What a budget demands.
+/// The availability requirement of a PodDisruptionBudget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BudgetRule {
     /// `minAvailable`.
@@ -81,22 +83,22 @@ pub enum BudgetRule {
 /// A PodDisruptionBudget.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BudgetSpec {
-    /// Name, unique.
+    /// Unique name.
     pub name: String,
-    /// Apps whose pods it selects.
+    /// The workloads whose pods the budget selects.
     pub apps: Vec<AppId>,
-    /// What it demands.
+    /// `minAvailable` or `maxUnavailable`.
     pub rule: BudgetRule,
-    /// How it treats pods that are not Ready.
+    /// `unhealthyPodEvictionPolicy`.
     pub unhealthy: UnhealthyEviction,
 }
 
-/// What a Service of an app is.
+/// The type of a workload's Service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServiceKind {
-    /// Reached on its cluster address, through the client's node.
+    /// Reachable at its cluster IP, through the kube-proxy rules on the client's node.
     ClusterIp,
-    /// Reached through an external load balancer whose targets are nodes, too.
+    /// Also reachable through an external load balancer.
     LoadBalancer,
 }
 
@@ -114,41 +116,43 @@ pub enum ExternalPolicy {
 pub struct ServiceBalancerSpec {
     /// `externalTrafficPolicy`.
     pub policy: ExternalPolicy,
-    /// Time between two checks of one target.
+    /// Time between health checks of one target.
     pub interval: Span,
-    /// A check without an answer fails after this long.
+    /// Timeout of a health check.
     pub timeout: Span,
-    /// Failures in a row that mark a target down.
+    /// Consecutive failed health checks that mark a target unhealthy.
     pub unhealthy: u32,
-    /// Successes in a row that mark it up.
+    /// Consecutive successful health checks that mark a target healthy.
     pub healthy: u32,
-    /// From a mark until new connections follow it.
+    /// Delay until a change in a target's health affects new connections.
     pub propagation: Dist,
-    /// From the service controller's call until new connections avoid the target.
+    /// Delay from the service controller's deregistration call until new connections avoid the target.
     pub deregistration: Dist,
-    /// From the service controller's call until a new target takes connections, checks included.
+    /// Delay from the service controller's registration call until the target receives connections, including health
+    /// checks.
     pub registration: Dist,
     /// Whether targets are pods (true) or nodes.
     pub to_pods: bool,
-    /// Further targets tried where a connection to one is refused or not answered; zero for those that pass packets.
+    /// How many other targets are tried when a connection is refused or times out. Zero for pass-through load
+    /// balancers.
     pub next_tries: u32,
-    /// A connection attempt to a target without an answer is given up after this long, if there are further tries.
+    /// Timeout of a connection attempt to a target. Applies only if `next_tries` is not zero.
     pub connect_timeout: Span,
-    /// With no target in use: whether new connections go to all that are registered, or to none.
+    /// Whether new connections go to all registered targets when none is healthy. Otherwise they fail.
     pub fail_open: bool,
-    /// Whether it reads requests and gives each of them a target, over connections that it keeps itself; others give
-    /// each connection one.
+    /// Whether the load balancer routes each request over its own backend connections (layer 7), rather than each
+    /// connection (layer 4).
     pub per_request: bool,
-    /// How long connections to a target live on that was deregistered; `None`: until one of their ends closes them.
+    /// Connection draining timeout for a deregistered target. `None` keeps connections until either end closes them.
     pub draining: Option<Span>,
-    /// Connections to a target that is marked down.
+    /// What happens to existing connections to a target that is marked unhealthy.
     pub on_down: OnDown,
     /// Whether a new pod is Ready only once it is a healthy target (`readinessGates`).
     pub readiness_gate: bool,
 }
 
 impl ServiceBalancerSpec {
-    /// How many targets may leave one connection without an answer while a client of this patience waits for it.
+    /// How many connection attempts to targets can time out before a client with the timeout `patience` gives up.
     pub fn silences(&self, patience: Span) -> u64 {
         match self.next_tries {
             0 => 0,
@@ -157,119 +161,122 @@ impl ServiceBalancerSpec {
     }
 }
 
-/// Which controller runs an app's pods.
+/// The kind of controller that manages a workload's pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WorkloadKind {
-    /// Any pods, as many as asked for.
+    /// A requested number of interchangeable pods.
     Deployment,
-    /// Pods with identities, `web-0` and on: a name, and with it a volume, that no two pods have at a time.
+    /// Pods with stable identities (`web-0`, `web-1`, ...). At most one pod at a time has a given name and its volume.
     StatefulSet {
-        /// `podManagementPolicy` Parallel; else OrderedReady.
+        /// Whether `podManagementPolicy` is Parallel rather than OrderedReady.
         parallel: bool,
     },
-    /// One pod on each node that it suits, cordoned or lost ones too.
+    /// One pod on each eligible node, including cordoned and unreachable nodes.
     DaemonSet {
-        /// Whether it tolerates every taint, so that it runs on masters and in pools of others, too.
+        /// Whether the pods tolerate every taint, so that they also run on control-plane nodes and dedicated node
+        /// pools.
         everywhere: bool,
     },
 }
 
-/// Who makes a pod anew that is gone.
+/// Which controller, if any, replaces a deleted pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keeper {
-    /// The controller of its workload's kind.
+    /// The workload's Deployment, StatefulSet or DaemonSet controller.
     Controller,
-    /// A Job, after a pause: its pods work on while the run lasts, and a new one starts from the beginning.
+    /// The Job controller, after a delay. The Job's pods never finish during a run, and a replacement starts from
+    /// scratch.
     Job,
-    /// Nobody: bare pods.
+    /// Bare pods, which are not replaced.
     Nobody,
 }
 
-/// `strategy.type` of a Deployment, `updateStrategy.type` of the others.
+/// A Deployment's `strategy.type`, or a StatefulSet's or DaemonSet's `updateStrategy.type`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RolloutKind {
-    /// Some at a time.
+    /// Replaces a few pods at a time.
     RollingUpdate,
-    /// Deployments: all old ones go first.
+    /// Deployments only: deletes all old pods before creating new ones.
     Recreate,
-    /// StatefulSets and DaemonSets: a pod is of the new template once somebody has deleted the old one.
+    /// StatefulSets and DaemonSets only: a pod gets the new template only after it is deleted by other means.
     OnDelete,
 }
 
-/// What a new template's pods are like.
+/// How the pods of a new pod template behave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NewImage {
-    /// As the old ones.
+    /// The new pods work like the old ones.
     Good,
-    /// Their process starts and never listens.
+    /// The new pods' process starts but never listens on its port.
     NeverReady,
 }
 
-/// How an app's pods are replaced by those of a new template.
+/// How a workload's pods are replaced when its pod template changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RolloutSpec {
-    /// Its type.
+    /// The update strategy type.
     pub kind: RolloutKind,
-    /// `maxSurge`, rounded up; of no StatefulSet.
+    /// `maxSurge`, rounded up. Does not apply to StatefulSets.
     pub max_surge: IntOrPercent,
     /// `maxUnavailable`: rounded down for a Deployment, up for a DaemonSet; always 1 for a StatefulSet.
     pub max_unavailable: IntOrPercent,
     /// `minReadySeconds`.
     pub min_ready: Span,
-    /// `progressDeadlineSeconds` of a Deployment: without progress for this long, its condition says so.
+    /// A Deployment's `progressDeadlineSeconds`. After this long without progress, its Progressing condition becomes
+    /// False.
     pub progress_deadline: Span,
-    /// `partition` of a StatefulSet: identities below it keep the old template.
+    /// A StatefulSet's `partition`. Pods with a lower ordinal keep the old template.
     pub partition: u32,
-    /// What the first new template is like.
+    /// How the pods of the first new template behave.
     pub image: NewImage,
 }
 
-/// How an ingress controller follows the EndpointSlices, and what it does when a pod does not answer.
+/// How an ingress controller syncs EndpointSlices and retries requests to failing pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RouterSpec {
-    /// Least time between two syncs; zero for none.
+    /// Minimum time between two syncs. Zero means no limit.
     pub sync_gap: Span,
-    /// From the begin of a sync until requests follow it.
+    /// Delay from the start of a sync until requests use the new endpoints.
     pub apply: Dist,
-    /// Further pods tried where one cannot be reached, and, for idempotent requests, where one dies under them.
+    /// How many other pods are tried when a pod is unreachable or, for idempotent requests, fails mid-request.
     pub next_tries: u32,
-    /// A connection attempt without an answer is given up after this long.
+    /// Timeout of a connection attempt to a pod.
     pub connect_timeout: Span,
-    /// Whether connections to pods are kept.
+    /// Whether the ingress controller uses keep-alive connections to pods.
     pub keeps: bool,
 }
 
-/// What is wrong with an app's new templates: those after the one that a run begins with.
+/// Defects of every pod template of a workload except the initial one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FlawSpec {
-    /// Its process never listens: with a readiness probe its pods are never Ready.
+    /// The process never listens on its port, so pods with a readiness probe never become Ready.
     pub never_ready: bool,
-    /// The share of requests that its pods answer with an error (5xx).
+    /// The fraction of requests that get a 5xx response.
     pub errors: Ratio,
-    /// How many times as long its pods take for a request.
+    /// Multiplier for the time that a request takes.
     pub slower: u32,
 }
 
 impl FlawSpec {
-    /// A sound template.
+    /// No defects.
     pub const NONE: FlawSpec = FlawSpec { never_ready: false, errors: Ratio::ZERO, slower: 1 };
 }
 
-/// A HorizontalPodAutoscaler of an app.
+/// A workload's HorizontalPodAutoscaler.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HpaSpec {
     /// `minReplicas`.
     pub min: u32,
     /// `maxReplicas`.
     pub max: u32,
-    /// Requests a second of one pod at which its metric is on target; above zero.
+    /// Target request rate per pod. Must be above zero.
     pub target: Rate,
-    /// The app whose Ready pods serve the metrics; `None`: they are always there.
+    /// The workload whose Ready pods serve the metrics. `None` means that metrics are always available.
     pub metrics: Option<AppId>,
 }
 
 impl RolloutSpec {
-    /// A Deployment's by default. Source: kubernetes `pkg/apis/apps/v1/defaults.go`.
+    /// A Deployment's default rollout settings. Source: kubernetes `pkg/apis/apps/v1/defaults.go`.
     pub const DEFAULT: RolloutSpec = RolloutSpec {
         kind: RolloutKind::RollingUpdate,
         max_surge: IntOrPercent::Percent(25),
@@ -280,67 +287,68 @@ impl RolloutSpec {
         image: NewImage::Good,
     };
 
-    /// Whether pods of this template, counted from 0, never listen.
+    /// Whether pods of this template revision (0 is the initial one) never listen on their port.
     pub fn never_listens(&self, template: u32) -> bool {
         self.image == NewImage::NeverReady && template == 1
     }
 }
 
-/// A ReadWriteOnce volume: one for each identity of a StatefulSet, one for all pods of a Deployment. It is made where the
-/// first node takes its pod (WaitForFirstConsumer) and stays there: a cloud's block volume in that zone, a local one on
-/// that node.
+/// A ReadWriteOnce volume: one per StatefulSet ordinal, or one shared by all pods of a Deployment. It is provisioned
+/// when its first pod is scheduled (WaitForFirstConsumer). From then on, a cloud block volume is tied to that zone and
+/// a local volume to that node.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct VolumeSpec {
-    /// Whether it is on the node's own disk: nothing is attached or detached, and no other node has it.
+    /// Whether this is a local volume, which is never attached or detached and is available on only one node.
     pub on_node: bool,
-    /// From the attach-detach controller's call until the node has it, mount included.
+    /// Time from the attach-detach controller's attach call until the volume is mounted on the node.
     pub attach: Dist,
-    /// From its call until the volume can be attached elsewhere.
+    /// Time from the attach-detach controller's detach call until the volume can be attached to another node.
     pub detach: Dist,
 }
 
 /// A workload and its Service.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AppSpec {
-    /// Name, unique.
+    /// Unique name.
     pub name: String,
-    /// Which controller runs its pods.
+    /// The kind of controller that manages the pods.
     pub kind: WorkloadKind,
-    /// Who replaces its pods; those of a Job and bare ones are of `kind` Deployment, and have no rollouts.
+    /// Which controller replaces deleted pods. Jobs and bare pods use `kind` Deployment and have no rollouts.
     pub keeper: Keeper,
-    /// `spec.replicas`; of a DaemonSet, on how many nodes it runs at the start.
+    /// `spec.replicas`. For a DaemonSet, the number of nodes that it runs on initially.
     pub replicas: u32,
-    /// Whether its priority class is system-cluster-critical: kops' validation looks at it.
+    /// Whether the priority class is system-cluster-critical. kOps cluster validation checks such pods.
     pub critical: bool,
-    /// `spec.priority`: its pods come first in the scheduler's queue, and push out pods of less.
+    /// `spec.priority`. Pods with a higher priority are scheduled first and can preempt pods with a lower one.
     pub priority: u32,
-    /// Where its pods may run; `None`: every pool that runs apps.
+    /// The node pool in which the pods may run. `None` allows every pool that runs workloads.
     pub pool: Option<PoolId>,
-    /// Further pools beside `pool` where they may run, in the scenario's order; empty where that is `None`.
+    /// Additional node pools in which the pods may run, in scenario order. Empty if `pool` is `None`.
     pub more_pools: Vec<PoolId>,
     /// Requested CPU, millicores.
     pub cpu: u32,
     /// Requested memory, MiB.
     pub memory: u32,
-    /// How strictly its pods keep apart.
+    /// How the pods are distributed over nodes.
     pub spread: Spread,
-    /// `nodeTaintsPolicy: Honor` of its topology spread: machines that it does not tolerate are no domains.
+    /// `nodeTaintsPolicy: Honor`: nodes with taints that the pods do not tolerate are excluded from topology spread.
     pub spread_honours_taints: bool,
-    /// preStop hook; zero for none.
+    /// Duration of the preStop hook. Zero means no hook.
     pub pre_stop: Span,
-    /// How the hook waits.
+    /// How the preStop hook waits.
     pub pre_stop_kind: PreStopKind,
     /// `terminationGracePeriodSeconds`.
     pub grace: Span,
-    /// At SIGTERM.
+    /// How the process reacts to SIGTERM.
     pub on_sigterm: OnSigterm,
-    /// Whether its readiness probe fails from the begin of its stop on, though it serves on.
+    /// Whether the readiness probe fails as soon as the pod starts terminating, although the pod keeps serving.
     pub unready_at_stop: bool,
-    /// Whether its requests pass a second container that stops before it: hook and SIGTERM are then that one's.
+    /// Whether requests pass through a sidecar that stops before the main container. If so, the preStop hook and
+    /// SIGTERM settings describe the sidecar.
     pub sidecar_goes_first: bool,
-    /// From SIGTERM until the process has acted on it.
+    /// Delay from SIGTERM until the process reacts.
     pub reaction: Dist,
-    /// From process start until it listens.
+    /// Time from process start until it listens on its port.
     pub start_up: Dist,
     /// Readiness probe; without one a running container is Ready.
     pub readiness: Option<ProbeSpec>,
@@ -348,58 +356,58 @@ pub struct AppSpec {
     pub liveness: Option<ProbeSpec>,
     /// Startup probe.
     pub startup: Option<ProbeSpec>,
-    /// Image pull on a node that has it not yet; zero where images are present everywhere.
+    /// Time to pull the image onto a node that lacks it. Zero if every node already has the image.
     pub image_pull: Dist,
-    /// Whether its containers have a port of their host: no node takes two of its pods.
+    /// Whether the pods use a `hostPort`, which limits them to one per node.
     pub host_port: bool,
-    /// Whether its pods are in their host's network: they need none of their own, and start before the node has it.
+    /// `hostNetwork`. Such pods need no pod network, so they can start before the node's network plugin is ready.
     pub host_network: bool,
-    /// Whether its pod on a node is that node's kube-proxy, whose kernel rules outlive it.
+    /// Whether this workload is kube-proxy. A node's kernel rules remain when its kube-proxy pod stops.
     pub is_kube_proxy: bool,
-    /// Whether its pod on a node is that node's network plugin: a new node is Ready once that has run, and no sandbox is
-    /// made while it is away.
+    /// Whether this workload is the CNI plugin. A new node becomes Ready only after its plugin pod has run, and cannot
+    /// create sandboxes while that pod is down.
     pub is_cni: bool,
-    /// Its volume, or its identities'.
+    /// The workload's persistent volume. A StatefulSet has one per ordinal.
     pub volume: Option<VolumeSpec>,
-    /// Whether its pods keep data in an emptyDir, which goes with them.
+    /// Whether the pods keep data in an emptyDir, which is lost when a pod is deleted.
     pub local_data: bool,
     /// How a new template rolls out.
     pub rollout: RolloutSpec,
-    /// Its Service.
+    /// The type of the workload's Service.
     pub service: ServiceKind,
     /// The Service's load balancer, for `ServiceKind::LoadBalancer`.
     pub balancer: Option<ServiceBalancerSpec>,
     /// Service time of a request.
     pub latency: Dist,
-    /// Requests that one pod works on at a time; beyond them requests queue. `None`: no limit.
+    /// Maximum concurrent requests per pod. Further requests queue. `None` means no limit.
     pub concurrency: Option<u32>,
-    /// Service time of a request that is sent while container runtimes are at work, where all hosts share processors: a
-    /// thread that is ready waits for its turn behind theirs (Linux, sched(7)). `None`: hosts have processors of
-    /// their own.
+    /// Service time of a request sent while a container runtime is busy, for clusters whose nodes share physical CPUs.
+    /// A runnable thread then waits behind the runtime's threads (Linux, sched(7)). `None` means that each node has its
+    /// own CPUs.
     pub latency_busy: Option<Dist>,
-    /// From listening until full speed: requests in this time take `latency` twice over.
+    /// Warm-up period after the pod starts listening, during which requests take twice the `latency`.
     pub warm_up: Span,
-    /// Its pods are ingress controllers that send requests to other apps' pods by a watch of their own.
+    /// Set if the pods are ingress controllers, which watch EndpointSlices and route directly to other workloads' pods.
     pub router: Option<RouterSpec>,
-    /// A delivery controller owns its ReplicaSets, and no Deployment does.
+    /// Whether a progressive delivery controller, rather than a Deployment, owns the ReplicaSets.
     pub delivered: bool,
-    /// What is wrong with its new templates.
+    /// Defects of the workload's new pod templates.
     pub flaw: FlawSpec,
-    /// What scales it, if anything.
+    /// The workload's HorizontalPodAutoscaler, if any.
     pub hpa: Option<HpaSpec>,
-    /// API versions that its processes read when they start, and that are gone at some version of Kubernetes.
+    /// API versions that the process needs at start-up and that some Kubernetes release removes.
     pub uses_apis: Vec<&'static RemovedApi>,
-    /// A new template at this moment of the run, if asked for.
+    /// When to roll out a new pod template, measured from the start of the run.
     pub restart_at: Option<Span>,
 }
 
 impl AppSpec {
-    /// Whether its pods have identities.
+    /// Whether the workload is a StatefulSet.
     pub const fn is_stateful(&self) -> bool {
         matches!(self.kind, WorkloadKind::StatefulSet { .. })
     }
-    /// Whether its pods may run on machines of this pool; `None` are masters. `open`: the group takes pods that name no
-    /// pool.
+    /// Whether the pods may run in `pool` (`None` is the control plane). `open` says whether that node group accepts
+    /// pods that select no pool.
     pub fn suits(&self, pool: Option<PoolId>, open: bool) -> bool {
         match self.pool {
             Some(own) => pool.is_some_and(|pool| pool == own || self.more_pools.contains(&pool)),

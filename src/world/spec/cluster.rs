@@ -1,74 +1,75 @@
-//! Machines, control plane and their timings.
+//! Configuration of nodes, the control plane and their timings.
 
 use crate::base::{Span, Version};
 use crate::engine::Dist;
 
-/// Most pods that a master's node takes: kubelet `--max-pods`.
+/// Maximum number of pods on a control-plane node (kubelet `--max-pods`).
 pub const MASTER_MAX_PODS: u32 = 110;
 
-/// The masters: each runs an etcd member, an API server, a controller manager and a scheduler.
+/// The control plane. Each of its nodes runs an etcd member, an API server, a controller manager and a scheduler.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ControlPlaneSpec {
     /// Version before the upgrade.
     pub from: Version,
     /// Version after the upgrade.
     pub to: Version,
-    /// Versions on the way, each with its etcd; the version after is not among them.
+    /// Intermediate (Kubernetes, etcd) version pairs of the upgrade, excluding the final version.
     pub hops: Vec<(Version, Version)>,
-    /// Masters, each with an etcd voter. 1 to 9.
+    /// Number of control-plane nodes, each with a voting etcd member. 1 to 9.
     pub replicas: u32,
-    /// Failure domains that the masters are spread over, in turn. At least 1.
+    /// Number of zones that the nodes are spread over, round-robin. At least 1.
     pub zones: u32,
-    /// Whether a cloud runs the masters: their machines are no nodes of the cluster.
+    /// Whether a cloud provider manages the control plane, so that its instances are not Nodes of the cluster.
     pub managed: bool,
-    /// Whether the masters' machines run the apps' pods too (no NoSchedule taint).
+    /// Whether control-plane nodes also run workload pods (no NoSchedule taint).
     pub schedulable: bool,
-    /// Masters' kubelets talk to the API through its load balancer, and not to the server beside them.
+    /// Whether kubelets on control-plane nodes use the API load balancer instead of the local API server.
     pub kubelets_balanced: bool,
-    /// CPU that pods may request on a master, in millicores; matters when `schedulable`.
+    /// Allocatable CPU of a control-plane node, in millicores. Relevant if `schedulable`.
     pub cpu: u32,
-    /// Memory that pods may request on a master, in MiB.
+    /// Allocatable memory of a control-plane node, in MiB.
     pub memory: u32,
-    /// etcd.
+    /// etcd settings.
     pub etcd: EtcdSpec,
-    /// API servers.
+    /// API server settings.
     pub api_server: ApiServerSpec,
-    /// The load balancer that all clients but the masters' own processes go through.
+    /// The API load balancer, used by all clients except processes on control-plane nodes.
     pub load_balancer: ApiBalancerSpec,
     /// Settings of the controller manager.
     pub controllers: ControllersSpec,
-    /// How the masters' machines start and stop.
+    /// Start-up and shutdown behaviour of control-plane instances.
     pub machine: MachineSpec,
-    /// How their group launches and keeps them.
+    /// Settings of the control plane's node group.
     pub group: NodeGroupSpec,
 }
 
 impl ControlPlaneSpec {
-    /// The etcd that comes with a master of this Kubernetes version.
+    /// The etcd version installed on a control-plane node of this Kubernetes version.
     pub fn etcd_of(&self, version: Version) -> Version {
         let hop = self.hops.iter().find(|(hop, _)| *hop == version).map(|(_, etcd)| *etcd);
         hop.unwrap_or(if version == self.to { self.etcd.to } else { self.etcd.from })
     }
 }
 
-/// etcd, one member on each master.
+/// Settings of etcd, which has one member on each control-plane node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EtcdSpec {
     /// Version before the upgrade.
     pub from: Version,
     /// Version after the upgrade.
     pub to: Version,
-    /// `--heartbeat-interval`: one tick.
+    /// `--heartbeat-interval`, which is also the length of a Raft tick.
     pub heartbeat: Span,
     /// `--election-timeout`; at least five heartbeats.
     pub election: Span,
-    /// `--pre-vote`; by default as the version has it (off up to 3.4, on from 3.5). `None` = by version.
+    /// `--pre-vote`. `None` uses the version's default: off up to 3.4, on from 3.5.
     pub pre_vote: Option<bool>,
     /// Time to make an entry durable.
     pub fsync: Dist,
-    /// The same while a container runtime on any node is at work, where the members' disk is the runtimes' too: an
-    /// fsync waits for the file system's running transaction, and so for what the runtimes write (ext4 with
-    /// `data=ordered`; etcd op-guide/hardware and tuning). Each member draws on its own. `None`: disks of their own.
+    /// fsync time while any node's container runtime is busy, for clusters in which etcd shares a disk with the
+    /// runtimes. An fsync then waits for the file system's running transaction, which includes the runtimes' writes
+    /// (ext4 with `data=ordered`; etcd op-guide/hardware and tuning). Each member is sampled independently. `None`
+    /// means that etcd has dedicated disks.
     pub fsync_busy: Option<Dist>,
 }
 
@@ -77,50 +78,51 @@ pub struct EtcdSpec {
 pub struct ApiServerSpec {
     /// `--shutdown-delay-duration`.
     pub shutdown_delay: Span,
-    /// Process start to open listener.
+    /// Time from process start until the server listens.
     pub listen: Dist,
-    /// Open listener to `/readyz` 200, with etcd at hand.
+    /// Time from listening until `/readyz` returns 200, provided that etcd is available.
     pub ready: Dist,
     /// Longest time from SIGTERM to SIGKILL (the static pod's grace period).
     pub grace: Span,
     /// Whether the kubelet's liveness probe restarts a server whose etcd is unreachable too long.
     pub liveness: bool,
-    /// After so many failures.
+    /// Number of failed liveness probes after which the kubelet restarts the server.
     pub liveness_failures: u32,
-    /// `--etcd-servers` names all members, not only the one beside it.
+    /// Whether `--etcd-servers` lists all etcd members rather than only the local one.
     pub etcd_of_all: bool,
 }
 
-/// What a load balancer asks a target.
+/// The kind of health check that the API load balancer performs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HealthCheck {
-    /// A TCP connection is accepted.
+    /// Passes if the server accepts a TCP connection.
     Tcp,
-    /// `/healthz`: also its etcd answers; green while shutting down.
+    /// `/healthz`: also requires that etcd responds. Still passes during shutdown.
     Healthz,
-    /// `/readyz`: also started, and not shutting down.
+    /// `/readyz`: also requires that the server has finished starting and is not shutting down.
     Readyz,
 }
 
-/// What happens to the connections of a target that a load balancer marks down.
+/// What happens to a target's existing connections when a load balancer marks it unhealthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnDown {
-    /// They live on until a peer closes them.
+    /// Connections stay open until either end closes them.
     Keep,
-    /// They are closed.
+    /// The load balancer closes the connections.
     Cut,
 }
 
-/// Which target a load balancer gives a new connection.
+/// How a load balancer picks the target for a new connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Balance {
-    /// Any of those in use, by a hash of the connection or by several balancers side by side.
+    /// A random healthy target, as with connection hashing or several independent load balancers.
     Random,
-    /// Those in use, in turn.
+    /// The healthy targets in round-robin order.
     RoundRobin,
-    /// The one master that holds the API's address.
+    /// The one control-plane node that holds the API's virtual IP.
     Held {
-        /// Whether the first master in use takes it back from others; else who has it keeps it.
+        /// Whether the first healthy control-plane node takes the virtual IP back. Otherwise the current holder keeps
+        /// it.
         preferred: bool,
     },
 }
@@ -128,44 +130,44 @@ pub enum Balance {
 /// The load balancer in front of the API servers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ApiBalancerSpec {
-    /// Which target a new connection gets.
+    /// How the target for a new connection is picked.
     pub balance: Balance,
-    /// What a check asks.
+    /// The kind of health check.
     pub check: HealthCheck,
-    /// Time between two checks of one target.
+    /// Time between health checks of one target.
     pub interval: Span,
-    /// A check without an answer fails after this long.
+    /// Timeout of a health check.
     pub timeout: Span,
-    /// Failures in a row that mark a target down.
+    /// Consecutive failed health checks that mark a target unhealthy.
     pub unhealthy: u32,
-    /// Successes in a row that mark it up.
+    /// Consecutive successful health checks that mark a target healthy.
     pub healthy: u32,
-    /// How long it tries a target that refuses a new connection before the client hears of it (HAProxy: three retries a
-    /// second apart); zero for balancers that pass packets.
+    /// How long a refused connection to a target is retried before the client gets the error (HAProxy: three retries,
+    /// one second apart). Zero for pass-through load balancers.
     pub connect_retry: Span,
-    /// Further targets tried where a connection to one is refused or not answered.
+    /// How many other targets are tried when a connection is refused or times out.
     pub next_tries: u32,
-    /// A connection attempt to a target without an answer is given up after this long, if there are further tries.
+    /// Timeout of a connection attempt to a target. Applies only if `next_tries` is not zero.
     pub connect_timeout: Span,
-    /// From the mark until new connections follow it.
+    /// Delay until a change in a target's health affects new connections.
     pub propagation: Dist,
-    /// From the wish to deregister a target until new connections avoid it; from the orderly stop of a master that holds
-    /// the address until another has it.
+    /// Delay from a deregistration request until new connections avoid the target. With a virtual IP, the failover time
+    /// after its holder shuts down gracefully.
     pub deregistration: Dist,
-    /// How long a master that holds the address and falls silent keeps it from the others.
+    /// How long an unresponsive control-plane node keeps the virtual IP before another can take it over.
     pub lease: Dist,
-    /// Connections of a target marked down.
+    /// What happens to existing connections to a target that is marked unhealthy.
     pub on_down: OnDown,
-    /// With every target down: whether new connections go to any of them (true) or are refused.
+    /// Whether new connections go to any target when all are unhealthy. Otherwise they are refused.
     pub fail_open: bool,
 }
 
-/// What takes the pods off a lost node.
+/// The mechanism that evicts pods from an unreachable node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Eviction {
-    /// The node lifecycle controller itself, `pod_eviction_timeout` after it last heard of the node.
+    /// The node lifecycle controller deletes the pods `pod_eviction_timeout` after the node's last heartbeat.
     Timeout,
-    /// A NoExecute taint, and the end of the pods' toleration for it.
+    /// Taint-based eviction: pods are deleted when their toleration of the NoExecute taint expires.
     Taints,
 }
 
@@ -176,142 +178,142 @@ pub struct ControllersSpec {
     pub node_monitor_grace: Option<Span>,
     /// `--node-monitor-period`.
     pub node_monitor_period: Span,
-    /// `--leader-elect-lease-duration`, also of the scheduler.
+    /// `--leader-elect-lease-duration`. Also applies to the scheduler.
     pub lease_duration: Span,
     /// `--leader-elect-renew-deadline`.
     pub renew_deadline: Span,
     /// `--leader-elect-retry-period`.
     pub retry_period: Span,
-    /// Toleration that pods have for a lost node.
+    /// How long pods tolerate the NoExecute taint of an unreachable node (`tolerationSeconds`).
     pub toleration: Span,
-    /// What takes pods off a lost node. `None`: as the version has it.
+    /// The mechanism that evicts pods from an unreachable node. `None` uses the version's default.
     pub eviction: Option<Eviction>,
     /// `--pod-eviction-timeout`, for `Eviction::Timeout`.
     pub pod_eviction_timeout: Span,
     /// Time for a new leader to fill its caches before controllers act.
     pub cache_sync: Dist,
-    /// A process that exits comes back after this long; `None`: it stays down.
+    /// Delay before an exited process is restarted. `None` means that it stays down.
     pub restart: Option<Dist>,
 }
 
-/// How a machine starts and stops.
+/// Start-up and shutdown behaviour of an instance.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MachineSpec {
-    /// From the request to terminate until the machine is off (its processes get SIGTERM at the start).
+    /// Time from the termination request until the instance is off. Its processes get SIGTERM at the start.
     pub shutdown: Dist,
-    /// From the end of the old machine until its group has launched the next.
+    /// Time from the old instance's power-off until the node group launches the replacement.
     pub launch: Dist,
-    /// From launch until the kubelet runs (boot, downloads).
+    /// Time from launch until the kubelet runs (boot, downloads).
     pub boot: Dist,
-    /// From kubelet start until the node is Ready once registered (CNI, runtime).
+    /// Time from kubelet start until the registered node is Ready (CNI, container runtime).
     pub join: Dist,
-    /// Masters: from launch until the etcd volume is attached.
+    /// Control-plane nodes only: time from launch until the etcd volume is attached.
     pub volume_attach: Dist,
-    /// How long a machine that is told to stop waits for its kubelet to stop its pods; zero: not at all.
+    /// How long shutdown waits for the kubelet to stop its pods (graceful node shutdown). Zero disables the wait.
     pub shutdown_grace: Span,
-    /// Whether a machine that stops closes its sockets (true), or just falls silent.
+    /// Whether an instance closes its sockets when it shuts down. Otherwise it just stops responding.
     pub closes_sockets: bool,
 }
 
-/// A group of equal worker machines.
+/// A node pool: a group of identical worker nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PoolSpec {
-    /// Name, unique.
+    /// Unique name.
     pub name: String,
-    /// Machines.
+    /// Initial number of nodes.
     pub count: u32,
-    /// Failure domains they are spread over, in turn.
+    /// Number of zones that the nodes are spread over, round-robin.
     pub zones: u32,
-    /// CPU that pods may request, in millicores.
+    /// Allocatable CPU per node, in millicores.
     pub cpu: u32,
-    /// Memory that pods may request, in MiB.
+    /// Allocatable memory per node, in MiB.
     pub memory: u32,
-    /// Most pods a node takes.
+    /// Maximum number of pods per node.
     pub max_pods: u32,
-    /// Whether the plan upgrades it; a pool of clients is left alone.
+    /// Whether the pool is upgraded. A pool that only hosts clients is not.
     pub upgrade: bool,
-    /// Whether apps without a pool of their own run here.
+    /// Whether workloads that select no pool may run here.
     pub runs_apps: bool,
-    /// Whether its nodes belong to external load balancers' targets.
+    /// Whether the nodes are targets of external load balancers.
     pub in_load_balancer: bool,
-    /// How its machines start and stop.
+    /// Start-up and shutdown behaviour of the pool's instances.
     pub machine: MachineSpec,
-    /// How the group launches and keeps them.
+    /// How the cloud launches, checks and scales in the pool's instances.
     pub group: NodeGroupSpec,
-    /// Fewest and most machines that an autoscaler may give it; `None`: none minds it.
+    /// Minimum and maximum size for an autoscaler. `None` if the pool is not autoscaled.
     pub size: Option<(u32, u32)>,
 }
 
-/// What a group asks about the health of its machines.
+/// The health check that a node group runs on its instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HealthCheckKind {
-    /// Nothing.
+    /// No health check.
     None,
-    /// Whether a machine that was launched, restarted or lost its power is up after the grace period; one that is not
-    /// is terminated and replaced. Whether its kubelet runs the group does not know.
+    /// Replaces an instance that is not up one grace period after a launch, restart or power loss. The check does not
+    /// detect a failed kubelet.
     Boot,
 }
 
-/// Whom a group terminates when it shrinks. All of them look first for the zone with most machines.
+/// Which instance a node group terminates when it scales in. Every policy picks from the zone with the most instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScaleIn {
-    /// The oldest template, then the oldest machine.
+    /// The instance with the oldest template; among those, the oldest instance.
     OldestTemplate,
-    /// The oldest machine.
+    /// The oldest instance.
     Oldest,
-    /// The newest machine.
+    /// The newest instance.
     Newest,
 }
 
-/// How a group of machines launches and keeps them.
+/// How a cloud node group launches, checks and scales in its instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeGroupSpec {
-    /// Whether a launch that finds no room in its zone goes to another.
+    /// Whether a launch falls back to another zone when its own zone has no capacity.
     pub zone_fallback: bool,
-    /// Machines of the group that each zone has room for; `None`: as many as are asked for.
+    /// Maximum number of the group's instances per zone. `None` means no limit.
     pub zone_capacity: Option<u32>,
-    /// First and longest wait before a launch that was refused is asked for again; it doubles.
+    /// Initial and maximum back-off before a failed launch is retried. The back-off doubles after each failure.
     pub retry: (Span, Span),
-    /// What it asks about its machines' health.
+    /// The health check run on the group's instances.
     pub health_check: HealthCheckKind,
-    /// From a launch, a restart or a loss of power until it asks.
+    /// Delay from a launch, restart or power loss until the health check.
     pub health_grace: Span,
-    /// Whom it terminates when it shrinks.
+    /// Which instance is terminated when the group scales in.
     pub scale_in: ScaleIn,
-    /// Whether it evens out its zones by itself.
+    /// Whether the group automatically rebalances its instances across zones.
     pub rebalance: bool,
 }
 
-/// Timings of networks, disks and processes that no version fixes.
+/// Timings of networks, disks and processes that depend on the environment rather than on the Kubernetes version.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Timings {
     /// One-way delay between two hosts.
     pub network: Dist,
-    /// From commit until a watcher has heard, network excluded.
+    /// Delay from a commit until a watcher receives the event, excluding network delay.
     pub watch: Dist,
     /// A controller's time for one reconcile.
     pub reconcile: Dist,
-    /// One scheduling cycle.
+    /// Duration of one scheduling cycle.
     pub scheduling: Dist,
-    /// From what a kubelet hears until its pod worker acts.
+    /// Delay from a kubelet's watch event until its pod worker acts.
     pub pod_worker: Dist,
-    /// Sandbox and network set-up.
+    /// Time to create a pod sandbox and set up its network.
     pub sandbox: Dist,
-    /// Creation and start of a container, image present.
+    /// Time to create and start a container whose image is present.
     pub container_start: Dist,
-    /// From the last container's exit until its sandbox's network is gone.
+    /// Time from the exit of a pod's last container until its sandbox network is removed.
     pub sandbox_removal: Dist,
-    /// From sandbox removal until the pod's resources are reclaimed. `None`: as the version has it.
+    /// Time from sandbox removal until the pod's resources are reclaimed. `None` uses the version's default.
     pub reclaim: Option<Dist>,
-    /// Whether the kubelets that run at the start were started together: then the periods of their status batches and of
-    /// their collections of garbage have one phase.
+    /// Whether the initial kubelets were started at the same time, so that their periodic status batches and garbage
+    /// collections are in phase.
     pub kubelets_together: bool,
-    /// One sync of kube-proxy.
+    /// Duration of one kube-proxy sync.
     pub proxy_sync: Dist,
-    /// kube-proxy's start until its first sync is done.
+    /// Time from kube-proxy's start until its first sync begins.
     pub proxy_start: Dist,
-    /// A restarted kubelet's start until it runs its pod workers.
+    /// Time from a kubelet's restart until it runs its pod workers.
     pub kubelet_start: Dist,
-    /// kube-proxy's `--iptables-min-sync-period`. `None`: as the version has it.
+    /// kube-proxy's `--iptables-min-sync-period`. `None` uses the version's default.
     pub proxy_min_sync: Option<Span>,
 }

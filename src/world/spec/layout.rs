@@ -12,9 +12,9 @@ use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Layout {
     pub(crate) control_plane: GroupLayout,
-    /// By node pool. Empty in the default layout.
+    /// Indexed by node pool. Empty in the default layout.
     pub(crate) pools: Vec<GroupLayout>,
-    /// By workload. Empty in the default layout.
+    /// Indexed by workload. Empty in the default layout.
     pub(crate) apps: Vec<AppLayout>,
     pub(crate) quotas: Vec<Quota>,
     /// Whether a pod that fits on no node at the start stays Pending. Otherwise the scenario is rejected.
@@ -53,7 +53,7 @@ pub(crate) struct NodeProfile {
     pub(crate) capacity: Capacity,
     /// The node's domain for each [`TopologyKey::Label`](super::TopologyKey::Label), if it has that label.
     pub(crate) domains: Vec<Option<u32>>,
-    /// By [`AppLayout::class`].
+    /// Whether each class of workloads may run on the node, indexed by [`AppLayout::class`].
     pub(crate) access: Vec<Access>,
 }
 
@@ -113,7 +113,7 @@ pub(crate) struct AppLayout {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DoNotDisrupt {
     Always,
-    /// Until the pod is this old.
+    /// Protects the pod until it reaches this age.
     For(Span),
 }
 
@@ -123,11 +123,11 @@ pub(crate) struct InitialPod {
     /// `None` leaves the choice to the scheduler.
     pub(crate) node: Option<NodeId>,
     pub(crate) health: Health,
-    /// The real scheduler found no node for it.
+    /// Whether the pod was Pending in the real cluster because the scheduler found no node for it.
     pub(crate) is_pending: bool,
 }
 
-/// How far a scheduled pod gets. The replacement of an unhealthy pod is assumed to get no further.
+/// How far a scheduled pod gets toward Ready. The replacement of an unhealthy pod is assumed to get no further.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Health {
     Ready,

@@ -1,4 +1,4 @@
-//! What was asked for, resolved: every default filled in, every number checked. Plain data that a run reads.
+//! The resolved scenario, with defaults filled in and values validated. Plain data that a run only reads.
 
 mod app;
 mod cluster;
@@ -19,44 +19,44 @@ pub use webhook::*;
 use crate::base::{IdVec, Span};
 use crate::world::ids::{AppId, GroupId, PoolId, ProbeId, WebhookId};
 
-/// A cluster, its apps and its users, as a run begins.
+/// The configuration of a cluster, its workloads and their clients at the start of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Spec {
     /// The control plane.
     pub control_plane: ControlPlaneSpec,
-    /// Machine groups, masters' excepted, in the scenario's order.
+    /// Node pools, in scenario order. Excludes the control plane.
     pub pools: IdVec<PoolId, PoolSpec>,
     /// Workloads in the scenario's order.
     pub apps: IdVec<AppId, AppSpec>,
-    /// Budgets, each over one app or more.
+    /// PodDisruptionBudgets, each selecting one or more workloads.
     pub budgets: Vec<BudgetSpec>,
-    /// Client groups of all apps.
+    /// The client groups of all workloads.
     pub groups: IdVec<GroupId, GroupSpec>,
-    /// Measuring clients of the control plane; none unless asked for.
+    /// Synthetic probes of the control plane. Empty by default.
     pub probes: IdVec<ProbeId, PlaneProbeSpec>,
-    /// Admission webhooks; none unless asked for.
+    /// Admission webhooks. Empty by default.
     pub webhooks: IdVec<WebhookId, WebhookSpec>,
-    /// Machines that the account may run, masters among them; `None`: any number.
+    /// The cloud account's instance quota, including control-plane nodes. `None` means no limit.
     pub quota: Option<u32>,
-    /// Timings that no version fixes: networks, disks, machines.
+    /// Timings of networks, disks and processes that do not depend on the Kubernetes version.
     pub timings: Timings,
-    /// A run that lasts longer is undecided.
+    /// Simulated time limit. A run that exceeds it is UNDECIDED.
     pub horizon: Span,
-    /// Traffic goes on this long after the plan has ended.
+    /// How long traffic continues after the upgrade ends.
     pub tail: Span,
 }
 
 impl Spec {
-    /// Whether some webhook may refuse the renewals of nodes' leases: then each is a write of its own.
+    /// Whether a webhook can reject node lease renewals. If so, each renewal is simulated as a separate API write.
     pub fn asks_about_leases(&self) -> bool {
         self.may_refuse("UPDATE", "leases")
     }
-    /// Whether some webhook may refuse such writes.
+    /// Whether a webhook with `failurePolicy: Fail` matches this operation on this resource.
     pub fn may_refuse(&self, operation: &str, resource: &str) -> bool {
         let matches = |webhook: &WebhookSpec| webhook.rules.iter().any(|rule| rule.matches(operation, resource));
         self.webhooks.iter().any(|webhook| webhook.fails && matches(webhook))
     }
-    /// Whether an app's pods may run on machines of this pool; `None` are masters.
+    /// Whether a workload's pods may run in `pool` (`None` is the control plane).
     pub fn suits(&self, app: &AppSpec, pool: Option<PoolId>) -> bool {
         app.suits(pool, pool.map_or(self.control_plane.schedulable, |pool| self.pools[pool].runs_apps))
     }

@@ -32,10 +32,10 @@ pub(crate) struct AffinityTerm {
 /// A topology spread constraint with `whenUnsatisfiable: DoNotSchedule`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SpreadConstraint {
-    /// The workloads whose pods it counts.
+    /// The workloads whose pods the constraint counts.
     pub(crate) apps: Vec<AppId>,
     pub(crate) key: TopologyKey,
-    /// At least 1.
+    /// `maxSkew`. At least 1.
     pub(crate) max_skew: u32,
     /// With fewer domains than this, the smallest domain counts as empty.
     pub(crate) min_domains: u32,
@@ -45,13 +45,14 @@ pub(crate) struct SpreadConstraint {
     pub(crate) honors_affinity: bool,
 }
 
-/// One workload's rules.
+/// One workload's host port, topology spread, affinity and anti-affinity rules.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PodRules {
-    /// The workloads that use one of its host ports.
+    /// The workloads that use one of this workload's host ports.
     pub(crate) port_conflicts: Vec<AppId>,
     pub(crate) spreads: Vec<SpreadConstraint>,
-    /// Includes the reverse of other workloads' terms that select it, because anti-affinity is symmetric.
+    /// Required anti-affinity terms. Includes the reverse of other workloads' terms that select this workload, because
+    /// anti-affinity is symmetric.
     pub(crate) anti_affinity: Vec<AffinityTerm>,
     /// A pod counts only if it matches every term, so all terms have the same `apps`.
     pub(crate) affinity: Vec<AffinityTerm>,
@@ -103,7 +104,7 @@ impl Layout {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PodCount {
     pub(crate) all: u32,
-    /// Without terminating pods, which topology spread ignores.
+    /// The count without terminating pods, which topology spread ignores.
     pub(crate) live: u32,
 }
 

@@ -1,56 +1,56 @@
-//! Measuring clients of the control plane.
+//! Configuration of synthetic probes, the clients that measure control-plane availability.
 
 use crate::base::Span;
 use crate::engine::Dist;
 use crate::world::ids::MasterId;
 
-/// What a probe asks for.
+/// The request that a synthetic probe sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeKind {
-    /// A put, sent to an etcd member over a connection of its own.
+    /// A put sent directly to an etcd member, over a dedicated connection.
     EtcdPut,
-    /// A write of an object that nobody watches, sent to an API server over a new connection.
+    /// A write to an unwatched object, sent to an API server over a new connection.
     ApiWrite,
 }
 
-/// Whom a probe asks.
+/// Where a synthetic probe sends its requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeTarget {
-    /// Each master, at the same moment.
+    /// Every control-plane node at the same time.
     EachMember,
-    /// One master.
+    /// One control-plane node.
     Master(MasterId),
     /// The load balancer of the API servers.
     LoadBalancer,
 }
 
-/// A measuring client: it asks at its own pace, whatever became of earlier requests.
+/// A synthetic probe of the control plane. It is open-loop: it sends on schedule without waiting for earlier requests.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlaneProbeSpec {
-    /// Name, unique.
+    /// Unique name.
     pub name: String,
-    /// What it asks for.
+    /// The request to send.
     pub kind: ProbeKind,
-    /// Whom it asks.
+    /// Where to send the requests.
     pub target: ProbeTarget,
-    /// How long it sleeps between two requests.
+    /// How long the probe sleeps between requests.
     pub interval: Span,
-    /// What starting a request takes it on top of that.
+    /// Time to start a request, in addition to `interval`.
     pub overhead: Dist,
-    /// From an answer's arrival until the client has noted its time.
+    /// Delay from a response's arrival until the probe records the time.
     pub reaction: Dist,
-    /// A request without an answer fails after this long.
+    /// Request timeout.
     pub timeout: Span,
-    /// Most requests under way; at the limit it waits for one to end. `None`: no limit.
+    /// Maximum number of in-flight requests. At the limit, the probe waits for one to finish. `None` means no limit.
     pub in_flight_max: Option<u32>,
-    /// When it begins, from the start of the run.
+    /// When the probe starts, measured from the start of the run.
     pub from: Span,
-    /// When it ends; `None`: with the run.
+    /// When the probe stops, measured from the start of the run. `None` means at the end of the run.
     pub until: Option<Span>,
 }
 
 impl PlaneProbeSpec {
-    /// Whom it asks at each turn, in a cluster of so many masters; `None` is the load balancer.
+    /// The targets of each round of requests, given `masters` control-plane nodes. `None` is the API load balancer.
     pub fn targets(&self, masters: u32) -> Vec<Option<MasterId>> {
         match self.target {
             ProbeTarget::EachMember => (0..masters).map(|place| Some(MasterId(place))).collect(),

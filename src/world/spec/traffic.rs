@@ -1,99 +1,100 @@
-//! Users: groups of clients, where they stand, how they connect, how often they ask.
+//! Configuration of client groups: where they run, how they connect and at what rate they send requests.
 
 use crate::base::{Rate, Ratio, Span, Time};
 use crate::world::ids::{AppId, PoolId};
 
-/// How a group connects.
+/// How a client group uses connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Connections {
     /// A new connection for each request.
     New,
-    /// A pool of kept-alive connections per client, always as many, each request on any of them.
+    /// A fixed-size pool of keep-alive connections per client. A request may use any of them.
     KeptAlive {
         /// Idle connections kept per client; connections per client in steady state.
         pool: u32,
     },
-    /// A pool of kept-alive connections per client without limit: each request takes the idle one used last, and a
-    /// new one is opened when none is idle.
+    /// An unbounded pool of keep-alive connections per client. A request takes the most recently used idle connection,
+    /// or opens a new one if none is idle.
     LastUsed,
-    /// Long streams: each is one request that is lost when its connection breaks, and opened again.
+    /// Long-lived streams. A broken stream counts as one lost request and is reopened.
     Stream {
-        /// Streams of the group.
+        /// Number of streams in the whole client group.
         count: u32,
     },
 }
 
-/// Where a group's clients stand.
+/// Where a group's clients run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     /// One client on each node of a pool.
     Pool(PoolId),
-    /// One client in each ready pod of an app.
+    /// One client in each ready pod of a workload.
     App(AppId),
-    /// Outside, behind the Service's load balancer.
+    /// Outside the cluster, connecting through the Service's load balancer.
     Outside,
 }
 
-/// When requests are sent.
+/// The arrival process of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arrivals {
-    /// At equal gaps, open loop.
+    /// Evenly spaced, open loop.
     Constant,
-    /// Independently of each other.
+    /// A Poisson process: requests arrive independently of each other.
     Poisson,
 }
 
-/// A change of a group's rate.
+/// A scheduled change of a client group's request rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RateStep {
-    /// From this moment of the run.
+    /// When the new rate takes effect, measured from the start of the run.
     pub at: Span,
-    /// The whole group's rate.
+    /// The new request rate of the whole group.
     pub rate: Rate,
 }
 
-/// A daily wave over the base rate, held in sixteen steps a period.
+/// A sinusoidal variation of the request rate, such as a daily cycle, approximated by 16 steps per period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wave {
     /// Length of one wave.
     pub period: Span,
-    /// Height over and depth under the base rate, as a share of it.
+    /// Peak deviation from the base rate, as a fraction of it.
     pub amplitude: Ratio,
 }
 
-/// How requests are settled.
+/// How the simulator computes the outcomes of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Settling {
-    /// Counts per interval between model changes.
+    /// In aggregate, for each interval in which the cluster's state does not change.
     Interval,
-    /// One by one.
+    /// Individually, for each request.
     PerRequest,
 }
 
-/// A group of equal clients of one app.
+/// A group of identical clients of one workload.
 #[derive(Clone, Debug, PartialEq)]
 pub struct GroupSpec {
-    /// Name, unique within its app.
+    /// Name, unique within the workload.
     pub name: String,
-    /// The app it asks.
+    /// The workload that receives the requests.
     pub app: AppId,
-    /// The app whose pods stand in between: its clients connect to them, and they pass requests on.
+    /// An intermediate workload, such as an ingress controller, that the clients connect to and that forwards their
+    /// requests.
     pub via: Option<AppId>,
-    /// How it connects.
+    /// How the clients use connections.
     pub connections: Connections,
-    /// Where its clients stand.
+    /// Where the clients run.
     pub place: Place,
-    /// The whole group's rate at the start.
+    /// Initial request rate of the whole group.
     pub rate: Rate,
-    /// Later rates, by time.
+    /// Scheduled changes of the request rate.
     pub steps: Vec<RateStep>,
-    /// A wave over the rate.
+    /// Periodic variation of the request rate.
     pub wave: Option<Wave>,
-    /// When requests are sent.
+    /// The arrival process of requests.
     pub arrivals: Arrivals,
-    /// A request or connection attempt without an answer fails after this long.
+    /// Timeout of a request or connection attempt.
     pub timeout: Span,
-    /// Tries after the first that a failed request gets.
+    /// Maximum number of retries of a failed request.
     pub retries: u32,
     /// Wait before a retry.
     pub retry_backoff: Span,
@@ -101,15 +102,15 @@ pub struct GroupSpec {
     pub retry_budget: Option<Ratio>,
     /// Whether the client library may repeat a request whose reused connection turns out closed.
     pub idempotent: bool,
-    /// How requests are settled.
+    /// Whether request outcomes are computed in aggregate or individually.
     pub settling: Settling,
 }
 
-/// Steps that a wave is held in.
+/// Number of constant-rate steps that approximate one period of a `Wave`.
 const WAVE_STEPS: u64 = 16;
 
 impl GroupSpec {
-    /// The next moment after `now` at which its rate changes.
+    /// The next time after `now` at which the request rate changes.
     pub fn next_change(&self, now: Time) -> Option<Time> {
         let step = self.steps.iter().map(|step| Time::ZERO + step.at).filter(|at| *at > now).min();
         let wave = self.wave.filter(|wave| !(wave.period / WAVE_STEPS).is_zero()).map(|wave| {
@@ -119,14 +120,14 @@ impl GroupSpec {
         step.into_iter().chain(wave).min()
     }
 
-    /// The highest that its rate ever is.
+    /// An upper bound of the request rate over the whole run.
     pub fn highest_rate(&self) -> Rate {
         let base = self.steps.iter().map(|step| step.rate).chain([self.rate]).max().unwrap_or(self.rate);
         let factor = 1.0 + self.wave.map_or(0.0, |wave| wave.amplitude.as_f64());
         Rate::from_micros((base.micros() as f64 * factor) as u64)
     }
 
-    /// Its rate at a moment.
+    /// The request rate at `now`.
     pub fn rate_at(&self, now: Time) -> Rate {
         let passed = self.steps.iter().filter(|step| Time::ZERO + step.at <= now);
         let base = passed.max_by_key(|step| step.at).map_or(self.rate, |step| step.rate);

@@ -1,4 +1,4 @@
-//! Admission webhooks: who is asked before a write is stored, and what happens when nobody answers.
+//! Configuration of admission webhooks: which writes they intercept, and what happens when a call fails.
 
 use crate::base::Span;
 use crate::world::ids::AppId;
@@ -8,12 +8,14 @@ use crate::world::ids::AppId;
 pub struct WebhookRule {
     /// `CREATE`, `UPDATE`, `DELETE`, or `*`.
     pub operation: String,
-    /// `pods`, `pods/eviction`, `nodes`, ...; `*` for all but subresources, `pods/*` for a kind's subresources, `*/*`.
+    /// A resource such as `pods`, `pods/eviction` or `nodes`. `*` matches all resources but no subresources, `pods/*`
+    /// the subresources of pods, and `*/*` everything.
     pub resource: String,
 }
 
 impl WebhookRule {
-    /// Whether a write of this kind is matched. Source: `k8s.io/apiserver pkg/admission/plugin/webhook/predicates/rules`.
+    /// Whether the rule matches this operation on this resource. Source: `k8s.io/apiserver
+    /// pkg/admission/plugin/webhook/predicates/rules`.
     pub fn matches(&self, operation: &str, resource: &str) -> bool {
         let kind = match (self.resource.as_str(), resource.split_once('/')) {
             ("*/*", _) => true,
@@ -28,19 +30,19 @@ impl WebhookRule {
 /// An admission webhook.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WebhookSpec {
-    /// Name, unique.
+    /// Unique name.
     pub name: String,
-    /// Mutating webhooks are asked in sequence, validating ones at the same time.
+    /// Whether the webhook is mutating. Mutating webhooks are called in sequence, validating ones in parallel.
     pub mutating: bool,
-    /// The app whose pods answer, behind its Service.
+    /// The workload that serves the webhook through its Service.
     pub app: AppId,
-    /// What is asked about.
+    /// The writes that the webhook intercepts.
     pub rules: Vec<WebhookRule>,
-    /// `failurePolicy`: Fail refuses the write when nobody answers, Ignore lets it pass.
+    /// `failurePolicy`: true (Fail) rejects the write if the call fails, false (Ignore) admits it.
     pub fails: bool,
     /// `timeoutSeconds`.
     pub timeout: Span,
-    /// Apps whose namespace `namespaceSelector` leaves out.
+    /// Workloads whose namespace the `namespaceSelector` excludes.
     pub exempt: Vec<AppId>,
 }
 
