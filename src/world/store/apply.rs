@@ -1,4 +1,4 @@
-//! Admission and storage of a write: its preconditions against the present, then one new revision.
+//! Applies API writes to the store: checks preconditions against the current state, then creates one new revision.
 
 use super::change::{ApiError, Change, Delivery};
 use super::objects::*;
@@ -8,10 +8,10 @@ use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, NodeId, PodId, SetId, VolumeId};
 
 impl Store {
-    /// Applies a committed write at `now`. A refused write changes nothing, its revision included.
+    /// Applies a committed write at `now`. A rejected write changes nothing, not even the revision.
     ///
     /// # Errors
-    /// What the API server would answer.
+    /// The error that the API server would return.
     pub fn apply(&mut self, change: &Change, now: Time) -> Result<Revision, ApiError> {
         let before = self.revision;
         self.revision = Revision(before.0 + 1);
@@ -55,7 +55,7 @@ impl Store {
             }),
             Change::Deliver { app, delivery } => self.deliver(*app, *delivery),
             Change::Lease { component, holder, known } => self.change_lease(*component, *holder, *known),
-            // Who renewed when is no object of this store.
+            // Node lease renewal times are kept outside this store.
             Change::Renew { .. } => Ok(()),
             Change::RegisterNode { node, version } => {
                 self.nodes.change(*node, self.revision, |object| object.register(*version, now));
@@ -89,7 +89,8 @@ impl Store {
         Ok(())
     }
 
-    /// A pod of an identity bears its name, and a name is there once: AlreadyExists until the old object is gone.
+    /// Creates a pod. StatefulSet pod names are unique, so reusing an ordinal fails (AlreadyExists) until the old Pod
+    /// object is removed.
     fn create_pod(&mut self, set: SetId, index: Option<u32>, now: Time) -> Result<(), ApiError> {
         let app = self.sets.now(set).app;
         if self.app_facts[app].stateful && self.of_app[app].iter().any(|pod| self.index_of(*pod) == index) {
@@ -109,7 +110,7 @@ impl Store {
         Ok(())
     }
 
-    /// A pod is bound once, and not after its deletion was asked for.
+    /// Binds a pod to a node. Fails if the pod is already bound or is terminating.
     fn bind(&mut self, pod: PodId, node: NodeId, now: Time) -> Result<(), ApiError> {
         let object = self.pods.now(pod);
         if object.gone {
@@ -142,8 +143,9 @@ impl Store {
         Ok(())
     }
 
-    /// Graceful deletion; at once for a pod that no node runs, or without any grace (`kubectl delete --force`). A later
-    /// request can only shorten the grace. Source: apiserver `pkg/registry/rest/delete.go` BeforeDelete.
+    /// Deletes a pod gracefully. Removes it immediately if it is unbound or finished, or if the grace period is zero
+    /// (`kubectl delete --force`). A later request can only shorten the grace period. Source: apiserver
+    /// `pkg/registry/rest/delete.go` BeforeDelete.
     pub(super) fn delete_pod(&mut self, pod: PodId, grace: Option<Span>, now: Time) -> Result<(), ApiError> {
         let object = self.pods.now(pod);
         if object.gone {
@@ -174,7 +176,7 @@ impl Store {
         if let Some(node) = node {
             let on_node = &mut self.on_node[node];
             on_node.retain(|other| *other != pod);
-            // A drained machine is mostly gone for good: it takes no room.
+            // Free the allocation: a drained node is usually never used again.
             if on_node.is_empty() {
                 *on_node = Vec::new();
             }
@@ -231,7 +233,7 @@ impl Store {
             }
             Delivery::Weigh { set, percent } => {
                 self.routes.change(app, at, |route| route.weight = Some((set, percent)));
-                // Whoever follows the app's endpoints follows its routes, too.
+                // Touch the endpoints so that their watchers also pick up the new traffic weights.
                 for pod in self.of_app[app].clone() {
                     self.touch(Touched::Endpoint(pod));
                 }
@@ -240,7 +242,8 @@ impl Store {
         Ok(())
     }
 
-    /// One node at a time: ReadWriteOnce.
+    /// Attaches a volume to `node`, or detaches it if `node` is `None`. Volumes are ReadWriteOnce, so a second node
+    /// gets a conflict.
     fn attach(&mut self, volume: VolumeId, node: Option<NodeId>) -> Result<(), ApiError> {
         let object = &mut self.volumes[volume];
         if node.is_some() && object.attached.is_some_and(|other| Some(other) != node) {
@@ -266,7 +269,7 @@ impl Store {
         Ok(())
     }
 
-    /// Changes a Node object that is there.
+    /// Modifies a Node object. Fails with `NotFound` if it does not exist.
     fn change_node(&mut self, node: NodeId, change: impl FnOnce(&mut NodeObject)) -> Result<(), ApiError> {
         if !self.nodes.now(node).exists {
             return Err(ApiError::NotFound);
@@ -278,7 +281,7 @@ impl Store {
 }
 
 impl NodeObject {
-    /// A machine without a Node object yet.
+    /// The placeholder for an instance whose kubelet has not registered a Node object yet.
     pub fn unregistered() -> NodeObject {
         NodeObject {
             exists: false,

@@ -1,4 +1,4 @@
-//! Writes to the API: what they ask, how they are refused.
+//! API writes and the errors that they can return.
 
 use super::Revision;
 use super::objects::{Component, Endpoint, NodeReady, Phase};
@@ -8,94 +8,94 @@ use crate::world::ids::{AppId, BudgetId, MasterId, NodeId, PodId, SetId, VolumeI
 /// A write to the API.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Change {
-    /// ReplicaSet controller: one more pod.
+    /// ReplicaSet controller: creates a pod.
     CreatePod {
-        /// For this set.
+        /// The ReplicaSet that owns the pod.
         set: SetId,
     },
-    /// StatefulSet or DaemonSet controller: the pod of this identity, or for this node.
+    /// StatefulSet or DaemonSet controller: creates the pod for an ordinal or a node.
     CreatePodAt {
-        /// Of this template.
+        /// The pod template revision.
         set: SetId,
-        /// Its identity's ordinal, or its node's id.
+        /// The StatefulSet ordinal, or the id of the DaemonSet pod's node.
         index: u32,
     },
-    /// Scheduler: deletes a pod gracefully so that another finds room.
+    /// Scheduler: gracefully deletes a pod to free capacity for another.
     Preempt {
         /// The victim.
         pod: PodId,
-        /// For this one.
+        /// The pod that needs the capacity.
         by: PodId,
     },
-    /// Attach-detach controller: the volume is on this node.
+    /// Attach-detach controller: records that a volume is attached to a node.
     AttachVolume {
         /// The volume.
         volume: VolumeId,
         /// The node.
         node: NodeId,
     },
-    /// Attach-detach controller: the volume is on no node.
+    /// Attach-detach controller: records that a volume is detached.
     DetachVolume {
         /// The volume.
         volume: VolumeId,
     },
-    /// Kubelet: its node's `status.volumesInUse` names the volume no more.
+    /// Kubelet: removes a volume from its node's `status.volumesInUse`.
     UnmountVolume {
         /// The volume.
         volume: VolumeId,
     },
-    /// Deployment controller: the condition Progressing, False with reason ProgressDeadlineExceeded or no longer.
+    /// Deployment controller: sets or clears the condition Progressing=False with reason ProgressDeadlineExceeded.
     RolloutStalls {
-        /// The app.
+        /// The workload.
         app: AppId,
-        /// Whether the deadline has passed.
+        /// Whether the progress deadline is exceeded.
         stalls: bool,
     },
     /// Scheduler: binds a pod to a node.
     Bind {
         /// The pod.
         pod: PodId,
-        /// Where to.
+        /// The node to bind the pod to.
         node: NodeId,
     },
-    /// Kubelet, or the node lifecycle controller: a pod's phase and readiness.
+    /// Kubelet or node lifecycle controller: updates a pod's phase and readiness.
     PodStatus {
         /// The pod.
         pod: PodId,
-        /// Its phase.
+        /// The pod's new phase.
         phase: Phase,
-        /// Its Ready condition.
+        /// The pod's new Ready condition.
         ready: bool,
     },
-    /// Anyone: deletes a pod gracefully. `grace` of `None` is the pod's own.
+    /// Any client: deletes a pod gracefully.
     DeletePod {
         /// The pod.
         pod: PodId,
-        /// Grace period to set instead of the pod's.
+        /// Overrides the pod's termination grace period, if set.
         grace: Option<Span>,
     },
-    /// Kubelet, or pod garbage collection: the object goes (delete with grace 0).
+    /// Kubelet or pod garbage collector: removes the Pod object (a delete with grace period 0).
     RemovePod {
         /// The pod.
         pod: PodId,
     },
-    /// Drain tools: the eviction subresource.
+    /// Drain tools: evicts a pod through the eviction subresource.
     Evict {
         /// The pod.
         pod: PodId,
-        /// Grace period to set instead of the pod's.
+        /// Overrides the pod's termination grace period, if set.
         grace: Option<Span>,
     },
-    /// Endpoint controller: what the slices of an app's Service say of these pods.
+    /// Endpoint controller: updates pods in the EndpointSlices of a workload's Service.
     Endpoints {
-        /// The app.
+        /// The workload.
         app: AppId,
-        /// The pods that change.
+        /// The changed pods, each with its new endpoint state.
         pods: Vec<(PodId, Endpoint)>,
     },
-    /// Disruption controller: a budget's status, computed from what it knew at `known`.
+    /// Disruption controller: updates a PodDisruptionBudget's status.
     BudgetStatus {
-        /// The budget.
+        /// The PodDisruptionBudget.
         budget: BudgetId,
         /// `disruptionsAllowed`.
         allowed: u32,
@@ -107,40 +107,40 @@ pub enum Change {
         expected: u32,
         /// Pods that stay in `disruptedPods`.
         disrupted: Vec<super::Disrupted>,
-        /// The revision of the budget that it read; another one is a conflict.
+        /// The revision of the budget that the controller read. The write conflicts if the budget has changed since.
         known: Revision,
     },
-    /// Deployment controller: makes the ReplicaSet of the wanted template, with no pods yet.
+    /// Deployment controller: creates the ReplicaSet for a pod template, with zero replicas.
     CreateSet {
-        /// The app.
+        /// The workload.
         app: AppId,
-        /// The template.
+        /// The pod template revision.
         template: u32,
     },
     /// Deployment controller: scales a ReplicaSet.
     ScaleSet {
-        /// The set.
+        /// The ReplicaSet.
         set: SetId,
         /// `spec.replicas`.
         replicas: u32,
     },
-    /// Autoscaler: `spec.replicas` of a Deployment.
+    /// Autoscaler: sets a Deployment's `spec.replicas`.
     Scale {
-        /// The app.
+        /// The workload.
         app: AppId,
         /// `spec.replicas`.
         replicas: u32,
     },
-    /// `kubectl rollout restart`: a new template.
+    /// `kubectl rollout restart`: creates a new pod template revision.
     NewTemplate {
-        /// The app.
+        /// The workload.
         app: AppId,
     },
-    /// Delivery controllers.
+    /// Progressive delivery controller: changes a workload's ReplicaSets, Service or routes.
     Deliver {
-        /// The app.
+        /// The workload.
         app: AppId,
-        /// What is asked for.
+        /// The requested change.
         delivery: Delivery,
     },
     /// Kubelet: creates (or takes over) its Node object.
@@ -150,53 +150,53 @@ pub enum Change {
         /// The kubelet's version.
         version: Version,
     },
-    /// Kubelet: renews its node's lease, where a webhook is asked about that; elsewhere renewals are no writes here.
+    /// Kubelet: renews its node lease. Simulated as a write only if a webhook can reject lease updates.
     Renew {
         /// The node.
         node: NodeId,
     },
-    /// Kubelet or node lifecycle controller: the Ready condition.
+    /// Kubelet or node lifecycle controller: sets a node's Ready condition.
     NodeStatus {
         /// The node.
         node: NodeId,
-        /// The condition.
+        /// The new status of the Ready condition.
         ready: NodeReady,
     },
-    /// Node lifecycle controller: its taints.
+    /// Node lifecycle controller: sets a node's `not-ready` or `unreachable` taints.
     NodeTaints {
         /// The node.
         node: NodeId,
-        /// NoSchedule.
+        /// Whether the node has the NoSchedule taint.
         no_schedule: bool,
-        /// NoExecute.
+        /// Whether the node has the NoExecute taint.
         no_execute: bool,
     },
-    /// Operator: `spec.unschedulable`.
+    /// Operator: cordons or uncordons a node.
     Cordon {
         /// The node.
         node: NodeId,
-        /// The value.
+        /// The new value of `spec.unschedulable`.
         unschedulable: bool,
     },
-    /// Operator: the soft taint kops puts on nodes it will replace.
+    /// Operator: adds or removes the PreferNoSchedule taint that kOps puts on nodes it will replace.
     PreferNoSchedule {
         /// The node.
         node: NodeId,
-        /// Whether the taint is there.
+        /// True adds the taint, false removes it.
         tainted: bool,
     },
-    /// Operator: the label that takes a node out of external load balancers.
+    /// Operator: adds or removes the label that excludes a node from external load balancers.
     ExcludeFromBalancers {
         /// The node.
         node: NodeId,
-        /// Whether the label is there.
+        /// True adds the label, false removes it.
         excluded: bool,
     },
-    /// Operator: the taint that says that a node's machine is off and stays so.
+    /// Operator: adds or removes the `node.kubernetes.io/out-of-service` taint.
     OutOfService {
         /// The node.
         node: NodeId,
-        /// Whether the taint is there.
+        /// True adds the taint, false removes it.
         tainted: bool,
     },
     /// Operator, cloud controller: deletes the Node object.
@@ -204,72 +204,73 @@ pub enum Change {
         /// The node.
         node: NodeId,
     },
-    /// Leader election: takes or releases a lease that was in the state `known`.
+    /// Leader election: acquires or releases a lease.
     Lease {
-        /// Of which component.
+        /// The component that the lease belongs to.
         component: Component,
-        /// The new holder and its incarnation; `None` releases it.
+        /// The new holder's control-plane node and process incarnation. `None` releases the lease.
         holder: Option<(MasterId, u32)>,
-        /// The revision of the lease that it read.
+        /// The revision of the lease that the client read. The write conflicts if the lease has changed since.
         known: Revision,
     },
 }
 
-/// What a delivery controller (Argo Rollouts, Flagger, a script) does to an app's ReplicaSets, Service and routes.
+/// A change that a progressive delivery controller (Argo Rollouts, Flagger, a script) makes to a workload's
+/// ReplicaSets, Service or routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
-    /// A ReplicaSet of this template beside the Deployment's own, with no pods yet.
+    /// Creates a ReplicaSet that the Deployment does not own, with zero replicas.
     Create {
-        /// The template.
+        /// The pod template revision.
         template: u32,
     },
     /// Scales a ReplicaSet.
     Scale {
-        /// The set.
+        /// The ReplicaSet.
         set: SetId,
         /// `spec.replicas`.
         replicas: u32,
     },
-    /// The Service's selector: the pods of this set only, or all of the app's.
+    /// Points the Service's selector at one ReplicaSet's pods, or at all of the workload's pods if `None`.
     Select(Option<SetId>),
-    /// A traffic router's rule: this percentage of requests goes to the set's pods, the rest to the others'.
+    /// Sets traffic weights: `percent` of requests go to the pods of `set`, and the rest to the workload's other pods.
     Weigh {
-        /// The set.
+        /// The ReplicaSet.
         set: SetId,
-        /// Percent.
+        /// The ReplicaSet's share of requests, in percent.
         percent: u32,
     },
 }
 
-/// Why the API did not do what a request asked.
+/// Why an API request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ApiError {
-    /// The connection was refused: nothing listens there.
+    /// The connection was refused because nothing was listening.
     Refused,
-    /// The connection broke under the request; its outcome is unknown.
+    /// The connection was reset mid-request. The write may or may not have been applied.
     Reset,
-    /// No answer within the client's time-out; its outcome is unknown.
+    /// The client timed out. The write may or may not have been applied.
     Timeout,
     /// The server answered 500: etcd timed out, had no leader, or had no space.
     Unavailable,
-    /// 429: too many requests at the server, or an eviction over budget.
+    /// 429: the server is overloaded, or a PodDisruptionBudget blocks the eviction.
     TooManyRequests,
     /// 409: the object has changed since it was read.
     Conflict,
     /// 404: no such object.
     NotFound,
-    /// 500 of the eviction subresource: more than one budget selects the pod.
+    /// 500 from the eviction subresource: more than one PodDisruptionBudget selects the pod.
     SeveralBudgets,
     /// 403: a PodDisruptionBudget has too many unconfirmed evictions, or a new pod would exceed a ResourceQuota.
     Forbidden,
-    /// 500: an admission webhook that must be asked did not answer.
+    /// 500: a call to an admission webhook with `failurePolicy: Fail` failed.
     Webhook,
-    /// etcd has something against a change of its members.
+    /// etcd rejected a membership change.
     Members,
 }
 
 impl ApiError {
-    /// The name in reports.
+    /// The description shown in reports.
     pub const fn name(self) -> &'static str {
         match self {
             ApiError::Refused => "connection refused",

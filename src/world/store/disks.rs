@@ -1,23 +1,23 @@
-//! Local PersistentVolumes: each is a place on one node's own disk, so that whoever needs it runs there or nowhere.
+//! Local PersistentVolumes. Each is on one node's disk, so a pod that uses it can run only on that node.
 //!
-//! Source: Kubernetes documentation, "Volumes", `local`: the volume has a required node affinity; nothing is attached or
-//! detached. With WaitForFirstConsumer it is made on the node that the scheduler first chose for its pod.
+//! Source: Kubernetes documentation, "Volumes", `local`: the volume has a required node affinity; nothing is attached
+//! or detached. With WaitForFirstConsumer it is provisioned on the node that the scheduler first chose for its pod.
 
 use super::Store;
 use crate::base::Time;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::spec::AppSpec;
 
-/// A local volume that was made.
+/// A provisioned local volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LocalVolume {
-    /// The machine whose disk it is on.
+    /// The node whose disk holds the volume.
     pub node: NodeId,
-    /// When it was made: a disk that is wiped later has it no more.
+    /// When the volume was provisioned. It is lost if the disk is wiped after this time.
     pub made: Time,
 }
 
-/// How many an app has, none of them made yet: one for each identity, or one for all.
+/// Returns a workload's local volume slots, all unprovisioned: one per StatefulSet ordinal, or one shared by all pods.
 pub(super) fn of(asked: &AppSpec) -> Vec<Option<LocalVolume>> {
     let count = match asked.volume {
         Some(volume) if volume.on_node => {
@@ -33,13 +33,13 @@ pub(super) fn of(asked: &AppSpec) -> Vec<Option<LocalVolume>> {
 }
 
 impl Store {
-    /// The local volume that a pod needs, once it was made.
+    /// The local volume that a pod uses, if it has been provisioned.
     pub fn local_volume(&self, pod: PodId) -> Option<LocalVolume> {
         let (app, index) = self.local_place(pod);
         self.local[app].get(index).copied().flatten()
     }
 
-    /// A pod that needs a local volume is bound for the first time.
+    /// Provisions a pod's local volume on `node`, unless the pod needs none or the volume already exists.
     pub(super) fn make_local(&mut self, pod: PodId, node: NodeId, now: Time) {
         let (app, index) = self.local_place(pod);
         if let Some(volume) = self.local[app].get_mut(index) {
@@ -49,7 +49,7 @@ impl Store {
 
     fn local_place(&self, pod: PodId) -> (AppId, usize) {
         let app = self.pods.app(pod);
-        // Looked up only where there are any: most apps have none.
+        // Skip the ordinal lookup unless there are several volumes. Most workloads have none.
         let index = if self.local[app].len() > 1 { self.index_of(pod).unwrap_or(0) } else { 0 };
         (app, index as usize)
     }

@@ -1,6 +1,7 @@
-//! The eviction subresource and a budget's status, as the API server admits them.
+//! The API server's handling of evictions and PodDisruptionBudget status updates.
 //!
-//! Order of the checks: `pkg/registry/core/pod/storage/eviction.go` (Kubernetes 1.20; policy from 1.26).
+//! The order of the checks follows `pkg/registry/core/pod/storage/eviction.go` (Kubernetes 1.20;
+//! `unhealthyPodEvictionPolicy` from 1.26).
 
 use super::change::{ApiError, Change};
 use super::objects::{BudgetObject, Disrupted, Phase, PodObject};
@@ -10,10 +11,10 @@ use crate::world::behaviour::Behaviour;
 use crate::world::ids::PodId;
 use crate::world::spec::UnhealthyEviction;
 
-/// More unconfirmed disrupted pods than this refuse every eviction (`MaxDisruptedPodSize`).
+/// All evictions are refused while `disruptedPods` has more entries than this (`MaxDisruptedPodSize`).
 const DISRUPTED_MAX: usize = 2000;
 
-/// Which evictions ask no budget, by the version of the API server.
+/// Which evictions bypass PodDisruptionBudgets. This depends on the API server's version.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Evictions {
     pending_passes: bool,
@@ -31,7 +32,7 @@ impl Evictions {
         }
     }
 
-    /// Whether a pod goes without a look at budgets.
+    /// Whether a pod can be evicted without checking PodDisruptionBudgets.
     fn pass(self, pod: &PodObject) -> bool {
         let by_phase = match pod.phase {
             Phase::Succeeded | Phase::Failed => true,
@@ -108,7 +109,7 @@ mod tests {
     use crate::world::store::{NodeObject, Revision};
     use crate::world::testkit::small_spec;
 
-    /// A store with one running pod on one node under these budgets; its status allows `allowed` disruptions.
+    /// Builds a store with one running pod and one PodDisruptionBudget per policy, each allowing `allowed` disruptions.
     fn store(policies: &[UnhealthyEviction], allowed: u32, ready: bool) -> (Store, PodId) {
         let mut spec = small_spec();
         let budget = |unhealthy: &UnhealthyEviction| BudgetSpec {
@@ -163,7 +164,8 @@ mod tests {
         assert!(spent.pods().now(pod).deleting.is_none(), "a refused eviction changes nothing");
     }
 
-    /// Source: the same file: more than one budget is an internal server error.
+    /// Source: `pkg/registry/core/pod/storage/eviction.go`: more than one PodDisruptionBudget is an internal server
+    /// error.
     #[test]
     fn two_budgets_on_one_pod_refuse_for_ever_and_a_plain_delete_passes() {
         let both = [UnhealthyEviction::IfHealthyBudget; 2];
@@ -172,7 +174,7 @@ mod tests {
         assert!(store.apply(&Change::DeletePod { pod, grace: None }, Time::ZERO).is_ok());
     }
 
-    /// Source: KEP-3017, on from 1.27.
+    /// Source: KEP-3017, enabled by default from 1.27.
     #[test]
     fn a_pod_that_is_not_ready_always_goes_under_the_policy_that_says_so_from_1_27() {
         let (mut store, pod) = store(&[UnhealthyEviction::AlwaysAllow], 0, false);
@@ -182,7 +184,8 @@ mod tests {
         assert_eq!(evict(&mut store, pod), Ok(()));
     }
 
-    /// Source: the same file: pending, finished and terminating pods are deleted without a look at budgets.
+    /// Source: `pkg/registry/core/pod/storage/eviction.go`: pending, finished and terminating pods are deleted without
+    /// checking PodDisruptionBudgets.
     #[test]
     fn a_terminating_pod_is_past_all_budgets() {
         let (mut store, pod) = store(&[UnhealthyEviction::IfHealthyBudget], 1, true);
@@ -191,7 +194,7 @@ mod tests {
         assert_eq!(evict(&mut store, pod), Ok(()), "asked again, with nothing left in the budget");
     }
 
-    /// Source: kubernetes PR 94381: before, the pod's own health was not asked about.
+    /// Source: kubernetes PR 94381. Before it, eviction ignored the pod's own readiness.
     #[test]
     fn up_to_1_19_a_pod_that_is_not_ready_needs_the_budget_as_any_other() {
         for (minor, answer) in [(19, Err(ApiError::TooManyRequests)), (20, Ok(()))] {

@@ -16,7 +16,7 @@ pub(super) struct UnhealthyPod {
 }
 
 impl Store {
-    /// How far this pod gets once it is scheduled.
+    /// Whether this pod becomes Ready, stays unready or never starts once it is scheduled.
     pub(crate) fn health(&self, pod: PodId) -> Health {
         match self.unhealthy.binary_search_by_key(&pod, |unhealthy| unhealthy.pod) {
             Ok(at) => self.layout.app(self.pods.app(pod)).pods[self.unhealthy[at].listed].health,

@@ -1,4 +1,4 @@
-//! Objects with their recent past: a watcher reads the version its cursor stands at.
+//! Versioned object storage, which lets each watcher read objects as of its own revision.
 
 use std::collections::VecDeque;
 
@@ -9,18 +9,18 @@ use crate::base::{Id, IdVec};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Revision(pub u64);
 
-/// A revision in 32 bits: a run has fewer events than that, and so it has writes (`limits.events`).
+/// Narrows a revision to 32 bits. This is safe because `limits.events` caps a run's events, and therefore its writes.
 pub(super) fn short(revision: Revision) -> u32 {
     u32::try_from(revision.0).unwrap_or(u32::MAX)
 }
 
-/// Marks that there is no older version.
+/// Sentinel for "no older version".
 pub(super) const NO_OLDER: u32 = u32::MAX;
 
-/// All objects of one kind, each with the versions that the slowest watcher may still have to read.
+/// All objects of one kind, with the recent versions that a lagging watcher may still read.
 ///
-/// Current values stand in a vector; a change moves the old value into one shared undo log. Reading at a recent
-/// cursor walks that log a step or two; reading the present costs nothing more than a vector does.
+/// Current values are stored in a vector, and a change moves the old value into a shared undo log. A read at a recent
+/// revision takes a step or two through that log. A read of the current value is a plain vector access.
 #[derive(Clone, Debug)]
 pub struct Versions<I, T> {
     current: IdVec<I, Slot<T>>,
@@ -32,7 +32,7 @@ pub struct Versions<I, T> {
 #[derive(Clone, Debug)]
 struct Slot<T> {
     value: T,
-    /// The revision that made this value.
+    /// The revision that wrote this value.
     since: u32,
     older: u32,
 }
@@ -44,20 +44,20 @@ struct Old<T> {
     older: u32,
 }
 
-/// Old versions kept of each kind. A watcher further behind must list again, as the API server's watch cache, too,
-/// keeps a bounded window (kube-apiserver `cacher.go`).
+/// Number of old versions kept per object kind. A watcher that lags further must relist, as with the API server's
+/// bounded watch cache (kube-apiserver `cacher.go`).
 pub(super) const WINDOW: usize = 16_384;
 
 impl<I: Id, T: Clone> Versions<I, T> {
-    /// No objects.
+    /// Creates an empty collection.
     pub fn new() -> Self {
         Versions { current: IdVec::new(), old: VecDeque::new(), dropped: 0 }
     }
-    /// Adds an object that exists from `at` on.
+    /// Adds an object that exists from revision `at`.
     pub fn create(&mut self, value: T, at: Revision) -> I {
         self.current.push(Slot { value, since: short(at), older: NO_OLDER })
     }
-    /// Changes an object at revision `at`; its old value stays readable for cursors before it.
+    /// Changes an object at revision `at`. Its old value stays readable at earlier revisions.
     pub fn change(&mut self, id: I, at: Revision, change: impl FnOnce(&mut T)) {
         let slot = &mut self.current[id];
         if slot.since < short(at) {
@@ -72,15 +72,15 @@ impl<I: Id, T: Clone> Versions<I, T> {
         }
         change(&mut slot.value);
     }
-    /// The committed value.
+    /// The object's latest committed value.
     pub fn now(&self, id: I) -> &T {
         &self.current[id].value
     }
-    /// The revision that made the committed value.
+    /// The revision that wrote the object's latest value.
     pub fn since(&self, id: I) -> Revision {
         Revision(self.current[id].since.into())
     }
-    /// The value as a watcher at `cursor` knows it; `None` if it did not exist by then.
+    /// The object's value as of revision `cursor`, or `None` if it did not exist yet.
     pub fn at(&self, id: I, cursor: Revision) -> Option<&T> {
         let slot = &self.current[id];
         if slot.since <= short(cursor) {
@@ -100,11 +100,11 @@ impl<I: Id, T: Clone> Versions<I, T> {
     pub fn len(&self) -> usize {
         self.current.len()
     }
-    /// Whether none was ever created.
+    /// Whether no object was ever created.
     pub fn is_empty(&self) -> bool {
         self.current.is_empty()
     }
-    /// All ids, removed objects' included.
+    /// The ids of all objects, including removed ones.
     pub fn ids(&self) -> impl DoubleEndedIterator<Item = I> + ExactSizeIterator + use<I, T> {
         self.current.ids()
     }

@@ -1,4 +1,4 @@
-//! The store's log: what each revision touched, for watchers that resume.
+//! The store's change log: which objects each revision modified, so that watches can resume.
 
 use std::collections::VecDeque;
 
@@ -8,22 +8,23 @@ use crate::base::IdVec;
 use crate::base::room::push_within;
 use crate::world::ids::{NodeId, PodId};
 
-/// Log entries kept. Not more than old versions are kept of each kind: whoever can still resume can read all it missed.
+/// Number of log entries kept. It must not exceed the number of old object versions kept, so that a watcher that can
+/// resume can also read every version it missed.
 const WINDOW: usize = super::history::WINDOW;
 
 /// A bounded log, oldest first.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Log {
     entries: VecDeque<Entry>,
-    /// How many entries have left.
+    /// Number of entries dropped from the front.
     dropped: u32,
-    /// The newest revision whose entries have left.
+    /// The newest revision that has had entries dropped.
     forgotten: Revision,
-    /// The revision of the last compaction: whoever was before it lists anew.
+    /// The revision of the last compaction. Watchers at an earlier revision must relist.
     compacted: Revision,
-    /// The newest entry about each node and the pods bound to it: a kubelet follows nothing else.
+    /// The newest entry for each node or its pods. Entries are chained per node because a kubelet watches only these.
     of_node: IdVec<NodeId, Link>,
-    /// Endpoints alone: kube-proxies follow nothing else.
+    /// A separate (revision, pod) log of endpoint changes, which are all that kube-proxy watches.
     endpoints: VecDeque<(u32, PodId)>,
 }
 
@@ -31,11 +32,11 @@ pub(super) struct Log {
 struct Entry {
     revision: u32,
     touched: Touched,
-    /// The entry before it about the same node.
+    /// The previous entry for the same node.
     older: Link,
 }
 
-/// An entry about a node, as others point to it.
+/// A reference to a log entry, used to chain the entries of one node.
 #[derive(Clone, Copy, Debug)]
 struct Link {
     place: u32,
@@ -43,22 +44,22 @@ struct Link {
 }
 
 impl Link {
-    /// There is none.
+    /// Sentinel for "no entry".
     const NONE: Link = Link { place: u32::MAX, revision: 0 };
 }
 
 impl Log {
-    /// A log that begins at this revision.
+    /// Creates an empty log that starts at revision `begin`.
     pub(super) fn new(begin: Revision) -> Log {
         Log { forgotten: begin, ..Log::default() }
     }
 
-    /// Room for a node.
+    /// Adds an empty entry chain for a new node.
     pub(super) fn add_node(&mut self) {
         self.of_node.push(Link::NONE);
     }
 
-    /// A revision touches something; `node` is the one that hears of it.
+    /// Records that `revision` modified an object. `node` is the node whose kubelet watches that object.
     pub(super) fn push(&mut self, revision: Revision, touched: Touched, node: Option<NodeId>) {
         let revision = short(revision);
         if let Touched::Endpoint(pod) = touched {
@@ -79,7 +80,7 @@ impl Log {
         push_within(&mut self.entries, WINDOW, Entry { revision, touched, older });
     }
 
-    /// Nobody can resume any more: all entries up to this revision leave.
+    /// Drops all entries up to `revision`, so that no watch can resume from an earlier one.
     pub(super) fn compact(&mut self, revision: Revision) {
         self.dropped += self.entries.len() as u32;
         (self.forgotten, self.compacted) = (revision, revision);
@@ -92,7 +93,7 @@ impl Log {
         from >= self.forgotten
     }
 
-    /// What was touched after `from` up to and including `to`.
+    /// The objects modified after `from`, up to and including `to`.
     #[inline]
     pub(super) fn between(&self, from: Revision, to: Revision) -> impl Iterator<Item = Touched> + '_ {
         let (from, to) = (short(from), short(to));
@@ -100,7 +101,8 @@ impl Log {
         later.take_while(move |entry| entry.revision <= to).map(|entry| entry.touched)
     }
 
-    /// The same of a node and the pods bound to it. However old `from` is: `None` only if some of it has left the log.
+    /// Like `between`, but only for one node and its pods. However old `from` is, returns `None` only if the log was
+    /// compacted since or one of those entries was dropped.
     pub(super) fn between_on(&self, node: NodeId, from: Revision, to: Revision) -> Option<Vec<Touched>> {
         if from < self.compacted {
             return None;
@@ -119,7 +121,7 @@ impl Log {
         Some(found)
     }
 
-    /// Pods whose endpoint was touched after `from` up to and including `to`; a pod may come twice.
+    /// Pods whose endpoint changed after `from`, up to and including `to`. May contain duplicates.
     pub(super) fn endpoints_between(&self, from: Revision, to: Revision) -> impl Iterator<Item = PodId> + '_ {
         let (from, to) = (short(from), short(to));
         let later = newest(&self.endpoints, move |(revision, _)| *revision > from);
@@ -127,8 +129,8 @@ impl Log {
     }
 }
 
-/// The items from the first new one on. It is sought from the end, where watchers mostly stand, in steps that
-/// double and then halve.
+/// Returns the suffix of `items` for which `is_new` holds. Uses a galloping search from the end, because most watchers
+/// are nearly up to date.
 #[inline]
 fn newest<T>(items: &VecDeque<T>, is_new: impl Fn(&T) -> bool) -> impl Iterator<Item = &T> {
     let (mut start, mut step) = (items.len(), 1);

@@ -1,7 +1,7 @@
-//! The API store: what etcd has committed, and the recent past that watchers still have to hear.
+//! The API object store: the state committed to etcd, plus recent history for watchers that lag behind.
 //!
-//! The first of the three clocks of truth. Components read it at their own watch cursor ([`Versions::at`]); only the
-//! API's own admission (this module's `apply`) reads the present.
+//! Components read it at their own watch cursor ([`Versions::at`]). Only admission of writes (this module's `apply`)
+//! reads the latest state.
 
 mod apply;
 mod change;
@@ -27,89 +27,87 @@ use crate::world::ids::{AppId, BudgetId, NodeId, PodId, PoolId, SetId, VolumeId,
 use crate::world::spec::{Layout, Site, Spec};
 use log::Log;
 
-/// What a committed write touched; watchers are told by kind.
+/// The object that a committed write modified. Watchers are notified according to its kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Touched {
     /// A pod was created, bound, changed, marked for deletion or removed.
     Pod(PodId),
-    /// A pod's endpoint changed, in the slices of its app.
+    /// A pod's entry in its Service's EndpointSlices changed.
     Endpoint(PodId),
-    /// A node.
+    /// A Node object changed.
     Node(NodeId),
-    /// A budget's status.
+    /// A PodDisruptionBudget's status changed.
     Budget(BudgetId),
-    /// A ReplicaSet.
+    /// A ReplicaSet changed.
     Set(SetId),
-    /// A Deployment.
+    /// A Deployment changed.
     Deployment(AppId),
-    /// A lease changed hands.
+    /// A leader-election lease changed its holder.
     Lease(Component),
     /// A volume was attached or detached.
     Volume(VolumeId),
 }
 
-/// Fixed facts of an app that admission needs.
+/// Per-workload data needed to admit writes.
 #[derive(Clone, Debug)]
 struct AppFacts {
-    /// Whether its pods have identities.
+    /// Whether the workload is a StatefulSet.
     stateful: bool,
-    /// Its first volume; the others follow it.
+    /// The id of the workload's first volume. The others have consecutive ids.
     volumes: Option<VolumeId>,
-    /// Budgets that select its pods.
+    /// The PodDisruptionBudgets that select the workload's pods.
     budgets: Arc<[BudgetId]>,
-    /// Pods ever created.
+    /// Number of pods ever created for the workload.
     created: u32,
 }
 
-/// Fixed facts of a budget that admission needs.
+/// Immutable PodDisruptionBudget settings needed to admit evictions.
 #[derive(Clone, Copy, Debug)]
 struct BudgetFacts {
     unhealthy: crate::world::spec::UnhealthyEviction,
 }
 
-/// Everything the API serves.
+/// All API objects of the simulated cluster.
 #[derive(Clone, Debug)]
 pub struct Store {
     revision: Revision,
     log: Log,
-    /// Pods, and what the EndpointSlices say of each.
+    /// Pods and their EndpointSlice entries.
     pods: Pods,
-    /// Nodes, by machine.
+    /// Node objects, indexed by instance.
     nodes: Shared<Versions<NodeId, NodeObject>>,
-    /// Budgets.
     budgets: Versions<BudgetId, BudgetObject>,
-    /// ReplicaSets.
     sets: Shared<Versions<SetId, SetObject>>,
-    /// Deployments.
     deployments: Shared<Versions<AppId, DeploymentObject>>,
-    /// What selects and weighs the pods of each app's Service.
+    /// The selector and traffic weights of each workload's Service.
     routes: Shared<Versions<AppId, RouteObject>>,
     leases: [LeaseObject; 2],
     lease_since: [Revision; 2],
-    /// Volumes. Few, and read as they are now: who follows them is told of each change.
+    /// Volumes are not versioned: there are few, and their watchers are notified of each change and read the latest
+    /// state.
     volumes: IdVec<VolumeId, VolumeObject>,
-    /// Volumes on nodes' own disks, by app.
+    /// Local volumes, by workload.
     local: IdVec<AppId, Vec<Option<LocalVolume>>>,
-    /// Each machine's failure domain.
+    /// Each node's zone.
     zones: Shared<IdVec<NodeId, ZoneId>>,
-    /// Ordinals of StatefulSets' pods, nodes of DaemonSets'; in order of creation.
+    /// The ordinal of each StatefulSet pod and the node id of each DaemonSet pod, in order of creation.
     indices: Vec<(PodId, u32)>,
-    /// Pods whose object exists, by app, in order of creation.
+    /// Existing pods by workload, in order of creation.
     of_app: IdVec<AppId, Vec<PodId>>,
-    /// Pods whose object exists, by node.
+    /// Existing pods by node.
     on_node: IdVec<NodeId, Vec<PodId>>,
     app_facts: IdVec<AppId, AppFacts>,
     budget_facts: IdVec<BudgetId, BudgetFacts>,
-    /// How the API server at work treats evictions.
+    /// Eviction rules of the API server version that handles the current request.
     evictions: evict::Evictions,
     /// Node labels and taints, scheduling constraints and quotas.
     layout: Arc<Layout>,
-    /// In order of creation.
+    /// Pods that never become Ready, in order of creation.
     unhealthy: Vec<health::UnhealthyPod>,
 }
 
 impl Store {
-    /// An API with the scenario's Deployments and budgets, and no pod or node yet.
+    /// Creates a store with the scenario's workloads and PodDisruptionBudgets, but no pods or nodes.
     pub fn new(spec: &Spec) -> Store {
         Store::with_layout(spec, Arc::default())
     }
@@ -172,31 +170,31 @@ impl Store {
     pub fn revision(&self) -> Revision {
         self.revision
     }
-    /// Pods.
+    /// All Pod objects.
     pub fn pods(&self) -> &Pods {
         &self.pods
     }
-    /// Nodes.
+    /// All Node objects.
     pub fn nodes(&self) -> &Versions<NodeId, NodeObject> {
         &self.nodes
     }
-    /// Budgets.
+    /// The status of all PodDisruptionBudgets.
     pub fn budgets(&self) -> &Versions<BudgetId, BudgetObject> {
         &self.budgets
     }
-    /// ReplicaSets.
+    /// All ReplicaSets.
     pub fn sets(&self) -> &Versions<SetId, SetObject> {
         &self.sets
     }
-    /// Deployments.
+    /// All Deployments, StatefulSets and DaemonSets.
     pub fn deployments(&self) -> &Versions<AppId, DeploymentObject> {
         &self.deployments
     }
-    /// What selects and weighs the pods of each app's Service.
+    /// The selector and traffic weights of each workload's Service.
     pub fn routes(&self) -> &Versions<AppId, RouteObject> {
         &self.routes
     }
-    /// The newest ReplicaSet of an app that stands beside its Deployment's own.
+    /// The newest ReplicaSet of a workload that its Deployment does not own, such as a canary.
     pub fn set_beside(&self, app: AppId) -> Option<SetId> {
         let own = &self.deployments.now(app).sets;
         self.sets.ids().rev().find(|set| self.sets.now(*set).app == app && !own.contains(set))
@@ -205,7 +203,7 @@ impl Store {
     pub fn lease(&self, component: Component) -> (LeaseObject, Revision) {
         (self.leases[component as usize], self.lease_since[component as usize])
     }
-    /// The app's pods whose object exists, terminating ones included, in order of creation.
+    /// A workload's existing pods, including terminating ones, in order of creation.
     pub fn pods_of(&self, app: AppId) -> &[PodId] {
         &self.of_app[app]
     }
@@ -215,12 +213,12 @@ impl Store {
         let volume = VolumeId(first.0 + self.index_of(pod).unwrap_or(0));
         self.volumes.get(volume).map(|_| volume)
     }
-    /// Whether this is a volume of the app.
+    /// Whether `volume` belongs to this workload.
     pub fn is_volume_of(&self, app: AppId, volume: VolumeId) -> bool {
         let next = || self.app_facts.iter().filter_map(|facts| facts.volumes).filter(|first| *first <= volume).max();
         self.app_facts[app].volumes.is_some_and(|first| Some(first) == next())
     }
-    /// A volume.
+    /// The current state of a volume.
     pub fn volume(&self, volume: VolumeId) -> &VolumeObject {
         &self.volumes[volume]
     }
@@ -228,11 +226,11 @@ impl Store {
     pub fn volumes(&self) -> usize {
         self.volumes.len()
     }
-    /// The failure domain of a machine that was added, where it is not the first.
+    /// Sets the zone of a newly added node. The default is zone 0.
     pub fn set_zone(&mut self, node: NodeId, zone: ZoneId) {
         self.zones[node] = zone;
     }
-    /// A pod of a StatefulSet: its ordinal. One of a DaemonSet: its node's id. Others have none.
+    /// A StatefulSet pod's ordinal or a DaemonSet pod's node id. `None` for other pods.
     pub fn index_of(&self, pod: PodId) -> Option<u32> {
         let place = self.indices.binary_search_by_key(&pod, |(pod, _)| *pod).ok()?;
         self.indices.get(place).map(|(_, index)| *index)
@@ -242,56 +240,56 @@ impl Store {
         let app = self.pods.app(pod);
         self.index_of(pod).filter(|_| spec.apps[app].is_daemon()).map(NodeId)
     }
-    /// A pod's name in reports: its app's with its identity's ordinal, or with a count.
+    /// A pod's name in reports: the workload's name followed by the StatefulSet ordinal or a sequence number.
     pub fn pod_label(&self, pod: PodId, spec: &Spec) -> String {
         let object = self.pods.now(pod);
         let app = &spec.apps[object.app];
         let number = self.index_of(pod).filter(|_| app.is_stateful()).unwrap_or(object.ordinal);
         format!("{}-{number}", app.name)
     }
-    /// The pods bound to a node whose object exists, terminating ones included.
+    /// The existing pods bound to a node, including terminating ones.
     pub fn pods_on(&self, node: NodeId) -> &[PodId] {
         &self.on_node[node]
     }
-    /// The budgets that select an app's pods.
+    /// The PodDisruptionBudgets that select a workload's pods.
     pub fn budgets_of(&self, app: AppId) -> &[BudgetId] {
         &self.app_facts[app].budgets
     }
-    /// Whether a watcher at `from` can resume; one further behind must list again.
+    /// Whether a watch can resume from revision `from`. If not, the watcher must relist.
     pub fn reaches_back(&self, from: Revision) -> bool {
         self.log.reaches_back(from)
     }
-    /// What was written after `from` up to and including `to`, oldest first. `None`: the window has moved on, and a
-    /// watcher at `from` must list again (410 Gone).
+    /// The objects modified after `from`, up to and including `to`, oldest first. Returns `None` if `from` is too old,
+    /// in which case the watcher must relist (410 Gone).
     #[inline]
     pub fn touched(&self, from: Revision, to: Revision) -> Option<impl Iterator<Item = Touched> + '_> {
         self.reaches_back(from).then(|| self.log.between(from, to))
     }
 
-    /// What the newest write has touched, as much of it as the window holds.
+    /// The objects that the latest write modified, limited to those that fit in the change log.
     #[inline]
     pub(crate) fn last_touched(&self) -> impl Iterator<Item = Touched> + '_ {
         self.log.between(Revision(self.revision.0 - 1), self.revision)
     }
 
-    /// Pods whose endpoint was written after `from` up to and including `to`, oldest first; a pod may come twice.
-    /// Read their endpoint at `to`. Reaches back as far as `touched` does.
+    /// Pods whose endpoint changed after `from`, up to and including `to`, oldest first and possibly with duplicates.
+    /// Read their endpoints at `to`. Covers the same history as `touched`.
     pub fn endpoints_touched(&self, from: Revision, to: Revision) -> impl Iterator<Item = PodId> + '_ {
         self.log.endpoints_between(from, to)
     }
 
-    /// The API server that admits the next eviction behaves so.
+    /// Applies the eviction rules of this API server version to subsequent evictions.
     pub fn evicts_as(&mut self, behaviour: &Behaviour) {
         self.evictions = evict::Evictions::of(behaviour);
     }
 
-    /// What was written of a node and the pods bound to it after `from` up to and including `to`, oldest first. `None`
-    /// only if some of that has left the window: a watch that is open has heard of all else, however much that was.
+    /// The changes to a node and its pods after `from`, up to and including `to`, oldest first. Returns `None` only if
+    /// some of those changes were dropped from the log: unrelated writes never make an open watch too old.
     pub fn touched_on(&self, node: NodeId, from: Revision, to: Revision) -> Option<Vec<Touched>> {
         self.log.between_on(node, from, to)
     }
 
-    /// Room for a machine that may register later. Machines and Node objects share their ids.
+    /// Adds a slot for an instance that may register as a Node later. An instance and its Node object have the same id.
     pub fn add_machine(&mut self, node: NodeObject) -> NodeId {
         self.on_node.push(Vec::new());
         self.log.add_node();
@@ -299,12 +297,12 @@ impl Store {
         self.nodes.create(node, self.revision)
     }
 
-    /// Nobody can resume a watch any more: all list anew.
+    /// Compacts the change log, which forces all watchers to relist.
     pub fn compact(&mut self) {
         self.log.compact(self.revision);
     }
 
-    /// A Deployment and its ReplicaSets as another store has them; younger sets have nothing to keep.
+    /// Resets a Deployment and its ReplicaSets to their state in `saved`. Newer ReplicaSets are scaled to zero.
     pub fn rewind_deployment(&mut self, app: AppId, saved: &Store) {
         let then = saved.deployments.now(app).clone();
         self.revision.0 += 1;
@@ -316,7 +314,6 @@ impl Store {
         self.deployments.change(app, at, |object| *object = then);
     }
 
-    /// A ReplicaSet more.
     fn new_set(&mut self, set: SetObject) -> SetId {
         self.pods.add_set(set.app);
         self.sets.create(set, self.revision)

@@ -1,4 +1,4 @@
-//! The API objects that matter to an upgrade, reduced to the fields that somebody acts on.
+//! The API objects that matter to an upgrade, reduced to the fields that some component uses.
 
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, SetId, ZoneId};
@@ -10,22 +10,22 @@ pub enum Phase {
     Pending,
     /// Bound, containers created.
     Running,
-    /// The same, and all its containers are ready: only a readiness gate keeps it from being Ready.
+    /// Running with all containers ready, but a readiness gate keeps the pod from being Ready.
     Gated,
-    /// Ended well.
+    /// Terminated successfully.
     Succeeded,
-    /// Ended badly, or evicted by its node.
+    /// Terminated with an error, or evicted by its node.
     Failed,
 }
 
-/// A Pod object, as [`Pods`](super::Pods) hand it out.
+/// A Pod object, as returned by [`Pods`](super::Pods).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct PodObject {
-    /// Its app.
+    /// The pod's workload.
     pub app: AppId,
-    /// Its ReplicaSet, or its template's ControllerRevision.
+    /// The pod's ReplicaSet, or its ControllerRevision for a StatefulSet or DaemonSet.
     pub set: SetId,
-    /// How many pods its app had created before it.
+    /// The number of pods that the workload created before this one.
     pub ordinal: u32,
     /// `spec.nodeName`.
     pub node: Option<NodeId>,
@@ -33,30 +33,30 @@ pub struct PodObject {
     pub phase: Phase,
     /// The Ready condition.
     pub ready: bool,
-    /// When it became what `ready` says.
+    /// When `ready` last changed.
     pub ready_since: Time,
     /// When it was created.
     pub created: Time,
-    /// When its deletion was asked for; the kubelet stops it from then on.
+    /// When deletion was requested. From then on, the kubelet terminates the pod.
     pub deleting: Option<Time>,
     /// Grace period of the deletion.
     pub grace: Span,
-    /// Whether the object is gone.
+    /// Whether the object has been removed from the API.
     pub gone: bool,
 }
 
 impl PodObject {
-    /// Exists and no deletion is asked for.
+    /// Whether the pod exists and is not terminating.
     pub fn is_live(self) -> bool {
         !self.gone && self.deleting.is_none()
     }
-    /// Serves, as budgets and endpoints count: Ready and not terminating.
+    /// Whether the pod is Ready and not terminating, which is what PodDisruptionBudgets and endpoints count.
     pub fn is_healthy(self) -> bool {
         self.ready && self.is_live()
     }
 }
 
-/// What an EndpointSlice says of a pod.
+/// A pod's state in an EndpointSlice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Endpoint {
     /// Not listed, or listed as neither ready nor serving.
@@ -64,22 +64,22 @@ pub enum Endpoint {
     Absent,
     /// Listed as ready.
     Ready,
-    /// Listed as serving and terminating (proxies that know of it fall back to it when no ready one is left).
+    /// Listed as serving and terminating. Proxies that support this state use the pod when no ready endpoint is left.
     Terminating,
 }
 
 /// The Ready condition of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeReady {
-    /// The kubelet says it is ready.
+    /// The kubelet reports that the node is ready.
     True,
-    /// The kubelet says it is not.
+    /// The kubelet reports that the node is not ready.
     False,
-    /// Nothing was heard of the kubelet for the grace period.
+    /// The kubelet sent no heartbeat within the node monitor grace period.
     Unknown,
 }
 
-/// A Node object; keyed by its machine.
+/// A Node object. It has the same id as its instance.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeObject {
     /// Whether the object exists.
@@ -90,9 +90,9 @@ pub struct NodeObject {
     pub ready_since: Time,
     /// `spec.unschedulable`.
     pub unschedulable: bool,
-    /// Taint `not-ready`/`unreachable`:NoSchedule.
+    /// Whether the node has the `not-ready` or `unreachable` taint with effect NoSchedule.
     pub no_schedule: bool,
-    /// Taint `not-ready`/`unreachable`:NoExecute, since when.
+    /// When the `not-ready` or `unreachable` taint with effect NoExecute was added, if the node has it.
     pub no_execute: Option<Time>,
     /// Taint PreferNoSchedule (kops' scheduled-for-update).
     pub prefer_no_schedule: bool,
@@ -102,16 +102,17 @@ pub struct NodeObject {
     pub out_of_service: bool,
     /// `status.nodeInfo.kubeletVersion`.
     pub version: Version,
-    /// When its kubelet last registered it, as a kubelet does after each boot; stands for `status.nodeInfo.bootID`.
+    /// When the kubelet last registered the node, which it does after each boot. Stands in for
+    /// `status.nodeInfo.bootID`.
     pub registered: Time,
 }
 
-/// A pod whose eviction was granted and whose deletion the budget's controller has not yet seen.
+/// An entry of `disruptedPods`: an evicted pod whose deletion the disruption controller has not observed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Disrupted {
-    /// The pod.
+    /// The evicted pod.
     pub pod: PodId,
-    /// When it was granted.
+    /// When the eviction was granted.
     pub at: Time,
 }
 
@@ -133,20 +134,21 @@ pub struct BudgetObject {
 /// A PersistentVolume, its claim and its VolumeAttachment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct VolumeObject {
-    /// Its zone; `None` until its first pod is bound.
+    /// The volume's zone. `None` until its first pod is bound.
     pub zone: Option<ZoneId>,
-    /// Where it is attached.
+    /// The node that the volume is attached to.
     pub attached: Option<NodeId>,
-    /// Whether that node says that it is mounted (`status.volumesInUse`). A node that is gone says so for ever.
+    /// Whether that node reports the volume in `status.volumesInUse`. A lost node never clears this.
     pub mounted: bool,
 }
 
-/// A ReplicaSet of a Deployment; of the other kinds a ControllerRevision, whose `replicas` say nothing.
+/// A Deployment's ReplicaSet, or a StatefulSet's or DaemonSet's ControllerRevision, for which `replicas` is
+/// meaningless.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SetObject {
-    /// Its app.
+    /// The owning workload.
     pub app: AppId,
-    /// Which template of the app, counted from 0.
+    /// The pod template revision, starting at 0.
     pub template: u32,
     /// `spec.replicas`.
     pub replicas: u32,
@@ -157,7 +159,7 @@ pub struct SetObject {
 pub struct DeploymentObject {
     /// `spec.replicas`.
     pub replicas: u32,
-    /// The template wanted, counted from 0.
+    /// The desired pod template revision, starting at 0.
     pub template: u32,
     /// The ReplicaSets, oldest first.
     pub sets: Vec<SetId>,
@@ -165,7 +167,7 @@ pub struct DeploymentObject {
     pub stalls: bool,
 }
 
-/// What selects and weighs the pods of an app's Service.
+/// The selector and traffic weights of a workload's Service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RouteObject {
     /// The Service selects the pods of this ReplicaSet only.
@@ -183,9 +185,9 @@ pub enum Component {
     Scheduler,
 }
 
-/// A leader-election lease. Renewals are not written one by one; see the lease state machine.
+/// A leader-election lease. Individual renewals are not stored; the `lease` module models them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LeaseObject {
-    /// The master whose process holds it, and that process's incarnation; `None` once released.
+    /// The holder's control-plane node and process incarnation. `None` once released.
     pub holder: Option<(MasterId, u32)>,
 }

@@ -1,8 +1,7 @@
-//! All pods of a run: what the API says of each, and what it said lately.
+//! Storage for all pods of a run, with their current state and recent history.
 //!
-//! A run has many pods, and most of them are gone: what stays of those is which ReplicaSet they were of, their number
-//! and their node. The rest is kept of pods that are there, or that some watcher may still have to read, and its place
-//! is used again.
+//! Most pods of a run have been deleted, and for those only the ReplicaSet, sequence number and node are kept. Full
+//! state is kept while a pod exists or a lagging watcher may still read it. After that, its slot is reused.
 
 use std::collections::VecDeque;
 
@@ -12,34 +11,34 @@ use crate::base::room::push_within;
 use crate::base::{IdSet, IdVec, Name, Pool, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
 
-/// All pods.
+/// All Pod objects of a run, with recent history.
 #[derive(Clone, Debug, Default)]
 pub struct Pods {
     kin: IdVec<PodId, Kin>,
     slots: Pool<Slot>,
-    /// Older states, oldest first.
+    /// Undo log of earlier pod states, oldest first.
     old: VecDeque<Old>,
-    /// How many older states have left.
+    /// Number of entries dropped from the front of `old`.
     dropped: u32,
-    /// The app of each ReplicaSet.
+    /// The workload of each ReplicaSet.
     app_of: IdVec<SetId, AppId>,
     apps: IdVec<AppId, App>,
-    /// Deletions that were asked for, until their pods' states are given up.
+    /// Deletion requests, each kept until its pod's slot is freed.
     leaving: Pool<Leaving>,
-    /// Those that run and are Ready, and that nobody has asked to go.
+    /// Pods that are Running, Ready and not terminating.
     steady: IdSet<PodId>,
 }
 
-/// What an app's pods have in common.
+/// Data shared by all pods of a workload.
 #[derive(Clone, Copy, Debug)]
 struct App {
-    /// Lineage.
+    /// The stable name from which the keys of the pods' random samples are derived.
     name: Name,
-    /// Grace period, as the app asks for it.
+    /// The workload's `terminationGracePeriodSeconds`.
     grace: Span,
 }
 
-/// A deletion: when it was asked for, its grace period; and the pod's node, for which its state has no room then.
+/// A pod's deletion request. Also holds the pod's node, because `Slot` reuses that field to point here.
 #[derive(Clone, Copy, Debug)]
 struct Leaving {
     since: Time,
@@ -47,7 +46,7 @@ struct Leaving {
     node: u32,
 }
 
-/// What stays of a pod: 12 bytes.
+/// The 12 bytes kept for every pod ever created.
 #[derive(Clone, Copy, Debug)]
 struct Kin {
     set: SetId,
@@ -55,22 +54,22 @@ struct Kin {
     place: Place,
 }
 
-/// Where a pod's state is; once nobody reads that any more, the node that the pod was bound to.
+/// The index of a pod's `Slot` or, once the slot is freed, the pod's node id with the `GIVEN_UP` bit set.
 #[derive(Clone, Copy, Debug)]
 struct Place(u32);
 
-/// Marks the place of a pod whose state was given up.
+/// Flag bit in `Place`: the pod's slot was freed.
 const GIVEN_UP: u32 = 1 << 31;
 
-/// Marks no node.
+/// Sentinel node id for an unbound pod.
 const NO_NODE: u32 = GIVEN_UP - 1;
 
-/// What the API says of a pod, but for its deletion, with the revision that made it so: 32 bytes.
+/// A pod's API state, except for its deletion request, and the revision that wrote it. 32 bytes.
 #[derive(Clone, Copy, Debug)]
 struct Slot {
     created: Time,
     ready_since: Time,
-    /// Its node; once it is being deleted, the place of its deletion.
+    /// The pod's node id or, once deletion is requested, an index into `Pods::leaving`.
     node_or_leaving: u32,
     since: u32,
     older: u32,
@@ -80,16 +79,16 @@ struct Slot {
     end: End,
 }
 
-/// How far a pod's deletion has come.
+/// The progress of a pod's deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
-    /// None was asked for.
+    /// No deletion was requested.
     Open,
-    /// One was asked for.
+    /// Graceful deletion was requested.
     Asked,
-    /// Its object is gone, as was asked for.
+    /// The object was removed after a graceful deletion.
     Done,
-    /// Its object is gone without that.
+    /// The object was removed without a graceful deletion.
     Sudden,
 }
 
@@ -113,24 +112,24 @@ impl End {
 #[derive(Clone, Copy, Debug)]
 struct Old {
     pod: PodId,
-    /// The pod was gone in the state after this one. Only then is it looked up when this one leaves.
+    /// Whether the pod is removed in the next state. Only then can dropping this entry free the pod's slot.
     went: bool,
     slot: Slot,
     leaving: Option<Leaving>,
 }
 
 impl Pods {
-    /// Room for the pods of an app: its lineage, and the grace period that it asks for.
+    /// Registers a workload with its stable name and termination grace period.
     pub(super) fn add_app(&mut self, name: Name, grace: Span) -> AppId {
         self.apps.push(App { name, grace })
     }
 
-    /// Room for the pods of a ReplicaSet.
+    /// Registers a ReplicaSet of a workload.
     pub(super) fn add_set(&mut self, app: AppId) -> SetId {
         self.app_of.push(app)
     }
 
-    /// Adds a pod of this ReplicaSet that exists from `at` on, as its app's `ordinal`-th.
+    /// Adds a pod of `set` that exists from revision `at`. `ordinal` is its sequence number within the workload.
     pub(super) fn create(&mut self, set: SetId, ordinal: u32, now: Time, at: Revision) -> PodId {
         let slot = Slot {
             created: now,
@@ -148,8 +147,8 @@ impl Pods {
         self.kin.push(Kin { set, ordinal, place: Place(place) })
     }
 
-    /// Changes a pod at revision `at`; what it was stays readable for cursors before it. Its app, set, ordinal and
-    /// creation are for good, and so is a deletion once it was asked for.
+    /// Changes a pod at revision `at`. Its old state stays readable at earlier revisions. The workload, ReplicaSet,
+    /// ordinal and creation time are immutable, and a deletion request cannot be withdrawn.
     pub(super) fn change(&mut self, pod: PodId, at: Revision, change: impl FnOnce(&mut PodObject)) {
         let Some(place) = self.step(pod, at) else { return };
         let mut object = self.object(pod, &self.slots[place], self.leaving(place));
@@ -176,20 +175,21 @@ impl Pods {
         }
     }
 
-    /// Changes at revision `at` what the EndpointSlices say of a pod.
+    /// Sets a pod's EndpointSlice state at revision `at`.
     pub(super) fn list(&mut self, pod: PodId, at: Revision, endpoint: Endpoint) {
         if let Some(place) = self.step(pod, at) {
             self.slots[place].endpoint = endpoint;
         }
     }
 
-    /// Keeps a pod's state for cursors before `at`; where the next state is to be written.
+    /// Saves a pod's state in the undo log before a change at revision `at`. Returns the slot to modify, or `None` if
+    /// it was freed.
     fn step(&mut self, pod: PodId, at: Revision) -> Option<u32> {
         let place = self.place(pod)?;
         if self.slots[place].since < short(at) {
             if self.old.len() == WINDOW {
                 self.forget();
-                // It may have been this pod's last.
+                // Dropping the oldest entry may have freed this pod's slot.
                 self.place(pod)?;
             }
             let position = self.dropped + self.old.len() as u32;
@@ -201,7 +201,7 @@ impl Pods {
         Some(place)
     }
 
-    /// The oldest state leaves; with a pod's last one all of it that nobody can read.
+    /// Drops the oldest undo entry. If it was a removed pod's last one, also frees that pod's slot.
     fn forget(&mut self) {
         let Some(Old { pod, went, .. }) = self.old.pop_front() else { return };
         let position = self.dropped;
@@ -222,7 +222,7 @@ impl Pods {
         }
     }
 
-    /// The committed state. Always inlined, as what it calls: most callers need a field or two of it.
+    /// A pod's latest committed state. Always inlined, like its callees, because most callers need only a field or two.
     #[inline(always)]
     pub fn now(&self, pod: PodId) -> PodObject {
         match self.place(pod) {
@@ -230,15 +230,16 @@ impl Pods {
             None => self.given_up(pod),
         }
     }
-    /// The revision that made the committed state, endpoint included; none, if the pod is long gone.
+    /// The revision that last changed a pod or its endpoint. `None` if the pod was removed so long ago that its state
+    /// was freed.
     pub fn since(&self, pod: PodId) -> Option<Revision> {
         self.place(pod).map(|place| Revision(u64::from(self.slots[place].since)))
     }
-    /// The state before the committed one, if that is still known.
+    /// A pod's previous state, if it is still in the undo log.
     pub fn before(&self, pod: PodId) -> Option<PodObject> {
         self.at(pod, Revision(self.since(pod)?.0.saturating_sub(1)))
     }
-    /// The state as a watcher at `cursor` knows it; `None` if the pod did not exist by then.
+    /// A pod's state as of revision `cursor`, or `None` if the pod did not exist yet.
     #[inline(always)]
     pub fn at(&self, pod: PodId, cursor: Revision) -> Option<PodObject> {
         let Some(place) = self.place(pod) else { return Some(self.given_up(pod)) };
@@ -248,16 +249,16 @@ impl Pods {
         };
         Some(self.object(pod, slot, leaving))
     }
-    /// Whether a pod runs and is Ready, and nobody has asked it to go.
+    /// Whether a pod is Running, Ready and not terminating.
     #[inline]
     pub(crate) fn is_steady(&self, pod: PodId) -> bool {
         self.steady.contains(pod)
     }
-    /// What the EndpointSlices say of a pod.
+    /// A pod's current EndpointSlice state.
     pub fn endpoint(&self, pod: PodId) -> Endpoint {
         self.place(pod).map_or(Endpoint::Absent, |place| self.slots[place].endpoint)
     }
-    /// What they say as a watcher at `cursor` knows it.
+    /// A pod's EndpointSlice state as of revision `cursor`.
     pub fn endpoint_at(&self, pod: PodId, cursor: Revision) -> Endpoint {
         match self.place(pod) {
             Some(place) if self.slots[place].since <= short(cursor) => self.slots[place].endpoint,
@@ -265,12 +266,12 @@ impl Pods {
             None => Endpoint::Absent,
         }
     }
-    /// A pod's app.
+    /// A pod's workload.
     #[inline]
     pub fn app(&self, pod: PodId) -> AppId {
         self.app_of[self.kin[pod].set]
     }
-    /// A pod's lineage, `app/ordinal`, that draws are keyed by.
+    /// A pod's stable name, `app/ordinal`, which keys its random samples.
     pub fn name(&self, pod: PodId) -> Name {
         self.apps[self.app(pod)].name.part(u64::from(self.kin[pod].ordinal))
     }
@@ -278,11 +279,11 @@ impl Pods {
     pub fn len(&self) -> usize {
         self.kin.len()
     }
-    /// Whether none was ever created.
+    /// Whether no pod was ever created.
     pub fn is_empty(&self) -> bool {
         self.kin.is_empty()
     }
-    /// All ids, those of pods that are gone included.
+    /// The ids of all pods, including removed ones.
     pub fn ids(&self) -> impl DoubleEndedIterator<Item = PodId> + ExactSizeIterator + use<> {
         self.kin.ids()
     }
@@ -293,7 +294,7 @@ impl Pods {
         (place & GIVEN_UP == 0).then_some(place)
     }
 
-    /// The newest older state that a watcher at `cursor` knows.
+    /// The newest undo entry of the pod in slot `place` that was written at or before revision `cursor`.
     fn old_at(&self, place: u32, cursor: Revision) -> Option<&Old> {
         let mut older = self.slots[place].older;
         while older != NO_OLDER && older >= self.dropped {
@@ -306,7 +307,7 @@ impl Pods {
         None
     }
 
-    /// The deletion of the pod whose state has this place.
+    /// The deletion request of the pod in slot `place`, if any.
     #[inline(always)]
     fn leaving(&self, place: u32) -> Option<Leaving> {
         let slot = &self.slots[place];
@@ -333,7 +334,7 @@ impl Pods {
         }
     }
 
-    /// A pod that is long gone: of its times nothing is known.
+    /// Reconstructs a removed pod whose slot was freed. Its timestamps are unknown and set to zero.
     #[cold]
     fn given_up(&self, pod: PodId) -> PodObject {
         let Kin { set, ordinal, place: Place(place) } = self.kin[pod];
@@ -358,7 +359,7 @@ impl Pods {
 mod tests {
     use super::*;
 
-    /// Pods of one app.
+    /// Creates empty pod storage with one workload and one ReplicaSet.
     fn pods() -> Pods {
         let mut pods = Pods::default();
         let app = pods.add_app(Name::new("web"), Span::secs(30));
@@ -425,17 +426,17 @@ mod tests {
         assert!(!pods.now(PodId(3)).gone && pods.now(listed).gone);
     }
 
-    /// All states that a pod ever had, and since when, as a watcher would tell them.
+    /// Reference model: every state that a pod has had, with the revision that wrote it.
     type Told = Vec<(u64, PodObject, Endpoint)>;
 
-    /// A write to one of the pods, or a new pod.
+    /// Creates a pod or modifies one, as chosen by `dice`, and records the result in `told`.
     fn write(pods: &mut Pods, told: &mut Vec<Told>, at: u64, dice: u64) {
         let now = Time::from_nanos(at);
         if told.is_empty() || dice.is_multiple_of(7) {
             let pod = pods.create(SetId(0), told.len() as u32, now, Revision(at));
             return told.push(vec![(at, pods.now(pod), Endpoint::Absent)]);
         }
-        // Mostly one of the youngest: the others are left as they are.
+        // Pick one of the 40 newest pods, so that older ones stop changing.
         let back = (dice >> 8) % 40;
         let place = (told.len() - 1).saturating_sub(back as usize);
         let (pod, history) = (PodId(place as u32), &mut told[place]);
