@@ -1,4 +1,4 @@
-//! The start of a run: a cluster in steady state, placed by the real scheduler's rules, healthy before time zero.
+//! Builds a run's initial state: a cluster in steady state at time zero, with pods placed by the simulated scheduler.
 
 use std::sync::Arc;
 
@@ -35,17 +35,17 @@ use crate::world::tables::targets::Targets;
 use crate::world::tables::watch::{ClientKind, Watches};
 use crate::world::traffic::Traffic;
 
-/// The cluster cannot be healthy, upgrade or not.
+/// Error: some pods cannot be scheduled even before the upgrade starts.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("only {placed} of the {replicas} pods of workload {app} can be scheduled: {why}")]
 pub struct NeverHealthy {
-    /// The app whose pods find no node.
+    /// Name of the workload with unschedulable pods.
     pub app: String,
-    /// Pods that do.
+    /// Number of pods that were scheduled.
     pub placed: u32,
-    /// Pods wanted.
+    /// Desired number of pods.
     pub replicas: u32,
-    /// What the scheduler says of the next.
+    /// The scheduler's reason for the first pod that could not be scheduled.
     pub why: String,
 }
 
@@ -67,10 +67,10 @@ impl NeverHealthy {
 }
 
 impl World {
-    /// A cluster in steady state at time zero.
+    /// Creates a cluster in steady state at time zero.
     ///
     /// # Errors
-    /// When its own scheduler finds no place for some pod: a cluster that never became healthy proves nothing.
+    /// Fails if a pod cannot be scheduled, because a cluster that starts unhealthy proves nothing about the upgrade.
     pub fn begin(spec: Arc<Spec>, seed: u64) -> Result<World, NeverHealthy> {
         World::begin_with(spec, Arc::default(), seed)
     }
@@ -90,7 +90,7 @@ impl World {
         Ok(world)
     }
 
-    /// The tables and components, with nothing in them.
+    /// Creates the shared tables and components, without nodes or pods.
     fn bare(spec: Arc<Spec>, layout: Arc<Layout>, seed: u64) -> World {
         let draws = Draws::new(seed, Purpose::COUNT);
         let store = Store::with_layout(&spec, layout);
@@ -182,7 +182,7 @@ impl World {
         }
     }
 
-    /// The API clients of a master's controller manager and scheduler.
+    /// Creates the API clients of a control-plane node's controller manager and scheduler.
     pub(super) fn add_elected(&mut self, master: MasterId, version: Version) -> [ClientId; 2] {
         [Component::ControllerManager, Component::Scheduler].map(|component| {
             let name = Name::new("elected").part(component as u64).part(u64::from(master.0));
@@ -215,7 +215,7 @@ impl World {
         }
     }
 
-    /// Adds a machine to every table.
+    /// Adds an instance to every shared table and component.
     pub(super) fn add_machine(&mut self, instance: Instance, incarnation: u32, powered: bool) -> NodeId {
         let (pool, slot, version, master) = (instance.pool, instance.slot, instance.version, instance.master);
         let group = pool.map_or("masters", |pool| &self.spec.pools[pool].name);
@@ -244,12 +244,13 @@ impl World {
         node
     }
 
-    /// Whether requests are sent from the nodes of a pool, or of the masters, so that their kernel rules matter.
+    /// Whether requests pass through the nodes of `pool` (`None` is the control plane). Only then is their kube-proxy
+    /// simulated.
     fn passes_traffic(&self, pool: Option<PoolId>) -> bool {
         let balanced = |app: &AppSpec| app.service == ServiceKind::LoadBalancer;
         let outside =
             pool.is_some_and(|pool| self.spec.pools[pool].in_load_balancer) && self.spec.apps.iter().any(balanced);
-        // The API servers dial webhooks through the rules of their own machines.
+        // API servers call webhooks through the kube-proxy rules of their own nodes.
         let webhooks = pool.is_none() && !self.spec.webhooks.is_empty();
         outside
             || webhooks
@@ -276,7 +277,7 @@ impl World {
         }
     }
 
-    /// A write that was there before the run began.
+    /// Applies a write that is part of the initial state, without notifying watchers.
     pub(super) fn set(&mut self, change: Change) {
         let done = self.store.apply(&change, Time::ZERO);
         debug_assert!(
@@ -291,7 +292,7 @@ impl World {
         }
     }
 
-    /// Chooses who leads, once for each component.
+    /// Gives the controller manager's and the scheduler's leases to their initial leaders.
     fn elect(&mut self) {
         for component in [Component::ControllerManager, Component::Scheduler] {
             let master = self.first_leader(component);
@@ -305,7 +306,7 @@ impl World {
         MasterId(draw.below(u64::from(self.spec.control_plane.replicas)) as u32)
     }
 
-    /// The ingress controllers of pods that run already.
+    /// Creates the ingress controllers for the initial running pods.
     fn add_routers(&mut self) {
         for pod in self.store.pods().ids() {
             let object = self.store.pods().now(pod);
@@ -318,7 +319,7 @@ impl World {
         }
     }
 
-    /// All clients have heard everything and are connected.
+    /// Connects all API clients, with their watches at the latest revision.
     fn connect(&mut self) {
         self.api.begin(&mut ctx!(self));
         let revision: Revision = self.store.revision();
@@ -361,7 +362,7 @@ impl World {
         for app in self.spec.apps.ids() {
             *self.targets.of_mut(app) = self.balancers.used(app);
         }
-        // What the traffic of an empty cluster told, before there was any target, is nobody's.
+        // Discard the at-risk events that traffic emitted while the cluster was still empty and had no targets.
         self.out.facts.retain(|fact| !matches!(fact, Fact::ExposureBegan { .. }));
         self.traffic = Traffic::begin(&mut ctx!(self));
         for node in self.cloud.instances().ids() {
@@ -371,12 +372,12 @@ impl World {
         self.probes = Probes::begin(&mut ctx!(self));
         self.out.notices.retain(|notice| !is_table(notice));
         self.settle_effects();
-        // One for each pod: no later step puts out as many.
+        // Start-up emits one notice per pod. No later step needs that much capacity.
         self.out.notices.shrink_to_fit();
     }
 }
 
-/// Notices that only say what the first tables already hold.
+/// Whether a start-up notice only repeats what the initial tables already contain.
 fn is_table(notice: &crate::world::messages::effects::Notice) -> bool {
     use crate::world::messages::effects::Notice;
     matches!(

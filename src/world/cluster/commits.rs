@@ -1,4 +1,4 @@
-//! Commits: what etcd has agreed on reaches the store, its watchers and observers.
+//! Applies writes that etcd has committed to the store, and notifies watchers and observers.
 
 use crate::world::behaviour::Behaviour;
 use crate::world::cluster::{World, ctx};
@@ -9,7 +9,7 @@ use crate::world::store::{Change, NodeReady, Revision, Touched};
 use crate::world::tables::watch::ClientKind;
 
 impl World {
-    /// etcd is done with a request.
+    /// Handles etcd's result for a request: applies a committed write to the store, or passes the result to its sender.
     pub(super) fn stored(&mut self, request: RequestId, result: Outcome) {
         if self.probes.owns(request) {
             return self.probe_stored(request, result);
@@ -19,7 +19,7 @@ impl World {
         }
         let Some((server, change)) = self.api.stored(request, result, &mut ctx!(self)) else { return };
         if let Change::Evict { .. } = change {
-            // Admission is the server's, and so is its version.
+            // Eviction rules depend on the version of the API server that handles the request.
             let (version, _) = self.api.server(server);
             self.store.evicts_as(&Behaviour::of(version));
         }
@@ -30,8 +30,9 @@ impl World {
         self.api.applied(request, result, &mut ctx!(self));
     }
 
-    /// A kubelet's watch is spared the statuses that it wrote itself. It hears when the node controller says otherwise,
-    /// whose writes wait for their turn, and may come when the kubelet is back already.
+    /// Notifies a kubelet when another client marks its pod unready or its node Unknown. A kubelet's watch normally
+    /// skips status updates, since it writes them itself. But the node lifecycle controller's queued writes can arrive
+    /// after the kubelet has recovered.
     fn contradicts(&mut self, request: RequestId, change: &Change) {
         let (node, pod) = match *change {
             Change::PodStatus { pod, ready: false, .. } => (self.store.pods().now(pod).node, Some(pod)),
@@ -39,7 +40,7 @@ impl World {
             _ => return,
         };
         let Some(kubelet) = node.map(|node| self.kubelet_clients[node]) else { return };
-        // Where leases are asked about, it hears all of its pods anyway.
+        // If a webhook intercepts leases, the kubelet already receives every update of its pods.
         let hears_anyway = pod.is_some() && self.spec.asks_about_leases();
         if !hears_anyway && self.api.sender(request) != Some(kubelet) {
             pod.into_iter().for_each(|pod| self.kubelets.expect_no_echo_of(pod));
@@ -47,7 +48,7 @@ impl World {
         }
     }
 
-    /// Applies a change to the store at this instant; everyone who follows it will hear.
+    /// Applies a change to the store now, and publishes it to watchers and observers.
     pub(super) fn commit(&mut self, change: &Change) -> Outcome {
         if let Change::Renew { node } = change {
             self.pulses.renewed(*node, self.now);
@@ -73,8 +74,9 @@ impl World {
         }
     }
 
-    /// Where renewals are writes, a kubelet's post of its node's status is as good as one.
-    /// Source: `pkg/controller/nodelifecycle`, `updateNodeHealth`: the probe's time follows the newer of both.
+    /// Counts a kubelet's node status update as a heartbeat, if lease renewals are simulated as writes. Source:
+    /// `pkg/controller/nodelifecycle`, `updateNodeHealth`: the probe timestamp is the newer of the status update and
+    /// the lease renewal.
     fn is_heard_of(&mut self, change: &Change) {
         let node = match change {
             Change::RegisterNode { node, .. } => *node,
@@ -86,7 +88,7 @@ impl World {
         }
     }
 
-    /// What a commit concerns beside its watchers: load balancers, and actors that poll.
+    /// Passes the latest commit on to the consumers that have no watch: load balancers and polling actors.
     fn set_going(&mut self) {
         let (mut nodes, mut endpoints) = (false, None);
         for touched in self.store.last_touched() {
@@ -119,7 +121,7 @@ impl World {
         }
     }
 
-    /// Tells observers what a committed change has done.
+    /// Emits the trace events for a committed change.
     fn announce(&mut self, change: &Change, before: Revision) {
         let (store, facts) = (&self.store, &mut self.out.facts);
         let pod_before = |pod: PodId| store.pods().at(pod, before);

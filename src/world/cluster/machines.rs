@@ -1,4 +1,4 @@
-//! Machines: what the cloud does with one, and what that does to everything on it.
+//! Applies instance lifecycle events (launch, boot, shutdown) to the components that run on the instance.
 
 use crate::base::Version;
 use crate::world::cluster::{World, ctx};
@@ -21,7 +21,7 @@ impl World {
             CloudNotice::MachineOff(node) => {
                 self.last_services_end(node);
                 self.machine_off(node);
-                // The cloud has no such instance any more, nor its disk; one that merely lost its power it has.
+                // Termination destroys the instance and its disk, unlike a power loss.
                 self.kubelets.wiped(node, self.now);
                 self.controllers.machine_gone(node, &mut ctx!(self));
             }
@@ -47,7 +47,8 @@ impl World {
         }
     }
 
-    /// systemd kills what has not stopped by then before it stops the network: an API server's clients hear of its end.
+    /// Kills a node's API server at the end of a shutdown. systemd kills remaining services before it stops the
+    /// network, so clients see their connections close.
     fn last_services_end(&mut self, node: NodeId) {
         let closes = self.spec.control_plane.machine.closes_sockets;
         if let Some(master) = self.master_on(node).filter(|_| closes) {
@@ -55,10 +56,10 @@ impl World {
         }
     }
 
-    /// A machine is off: whatever still ran on it is gone, and nobody was told.
+    /// Powers a node off. Its remaining processes stop without closing their connections.
     pub(super) fn machine_off(&mut self, node: NodeId) {
         self.net.host_mut(node).powered = false;
-        // Kernel rules go with the power.
+        // kube-proxy's kernel rules do not survive a power-off.
         self.rules.set(node, Revision(0));
         self.host_changed(node);
         if let Some(master) = self.master_on(node) {
@@ -84,7 +85,7 @@ impl World {
         }
     }
 
-    /// A group launches a machine in the place of this one.
+    /// Launches the replacement for `node` in `zone`.
     fn launches(&mut self, node: NodeId, zone: ZoneId) {
         let (mut instance, incarnation) = self.cloud.successor(node);
         instance.zone = zone;
@@ -96,7 +97,7 @@ impl World {
         self.cloud.launched(successor, &mut ctx!(self));
     }
 
-    /// A group launches one machine more.
+    /// Launches an additional instance in a node pool.
     fn grows(&mut self, pool: PoolId, slot: u32, zone: ZoneId) {
         let (mut instance, incarnation) = self.cloud.grown(pool, slot, &self.spec.pools[pool].name);
         instance.zone = zone;
@@ -105,7 +106,8 @@ impl World {
         self.cloud.launched(node, &mut ctx!(self));
     }
 
-    /// A machine that restarts is off; no cloud says that it is gone, so its Node object stays.
+    /// Powers a rebooting node off and boots it again. The instance still exists in the cloud, so its Node object
+    /// remains.
     fn machine_restarts(&mut self, node: NodeId, wiped: bool) {
         self.machine_off(node);
         if wiped {
@@ -114,7 +116,7 @@ impl World {
         self.cloud.reboots(node, &mut ctx!(self));
     }
 
-    /// A machine has booted: its processes start.
+    /// Starts a node's processes after it has booted.
     fn machine_up(&mut self, node: NodeId) {
         let version = self.cloud.instances()[node].version;
         self.net.host_mut(node).powered = true;
@@ -144,7 +146,7 @@ impl World {
         }
         self.api.client_starts(self.kubelet_clients[node], version, &mut ctx!(self));
         self.kubelets.machine_up(node, version, &mut ctx!(self));
-        // An add-on's process starts with its pod.
+        // If kube-proxy is modelled as a workload, it starts with its pod instead.
         if let Some(client) = self.proxies.client(node)
             && !self.spec.apps.iter().any(|app| app.is_kube_proxy)
         {
@@ -153,7 +155,7 @@ impl World {
         }
     }
 
-    /// The etcd that comes with a master of this Kubernetes version.
+    /// The etcd version installed on a control-plane node of this Kubernetes version.
     pub(super) fn etcd_version(&self, version: Version) -> Version {
         self.spec.control_plane.etcd_of(version)
     }

@@ -1,4 +1,4 @@
-//! Masters that come and members that go: a new master in every table, and who is told how etcd's changes went.
+//! Adds control-plane nodes, and routes etcd membership changes and their results.
 
 use crate::base::Id;
 use crate::world::cluster::{Master, World, ctx};
@@ -8,19 +8,20 @@ use crate::world::messages::event::Event;
 use crate::world::messages::membership::{MemberChange, MemberRefusal};
 use crate::world::store::ApiError;
 
-/// Ids of requests for other members begin here; probes' have the bit above, the API's clients count up from zero.
+/// First request id for etcd membership changes. Synthetic probes use the next higher bit, and API clients count up
+/// from zero.
 const FIRST_ID: u32 = 1 << 30;
 
-/// Who wants etcd's members changed.
+/// The requester of an etcd membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asker {
-    /// An operator's tool.
+    /// An upgrade tool or other external actor.
     Operator(ReplyTo),
-    /// A master that joins.
+    /// A control-plane node that is joining.
     Join(MasterId),
 }
 
-/// Requests for other members that etcd has taken.
+/// etcd membership changes that are waiting for a result.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MemberOrders {
     next: u32,
@@ -28,16 +29,16 @@ pub(super) struct MemberOrders {
 }
 
 impl MemberOrders {
-    /// Whether a request is one of these.
+    /// Whether `request` is an etcd membership change.
     pub(super) fn owns(&self, request: RequestId) -> bool {
         request.0 & FIRST_ID != 0
     }
 }
 
 impl World {
-    /// The masters' group launches one machine more: a master that is no member of anything yet.
+    /// Launches an additional control-plane node, which is not an etcd member yet.
     pub(super) fn grows_masters(&mut self, slot: u32, zone: ZoneId) {
-        // A group that may have no more members takes no more masters.
+        // Do not add a node if etcd already has its maximum number of members.
         let Some(master) = self.etcd.add_place(&mut ctx!(self)) else { return };
         debug_assert_eq!(
             master.index(),
@@ -57,14 +58,14 @@ impl World {
         self.cloud.launched(node, &mut ctx!(self));
     }
 
-    /// Somebody asks etcd for other members.
+    /// Submits a membership change to etcd on behalf of `asker`.
     pub(super) fn change_members(&mut self, change: MemberChange, asker: Asker) {
         let request = RequestId(FIRST_ID | self.member_orders.next);
         self.member_orders.next = (self.member_orders.next + 1) & (FIRST_ID - 1);
-        // Its answer may come before this call ends.
+        // Register the request first, because its result may arrive during the call below.
         self.member_orders.waiting.push((request, asker));
         if let Err(refusal) = self.etcd.reconfigure(change, request, &mut ctx!(self)) {
-            // kubeadm takes a member that is there for added.
+            // kubeadm treats "member already exists" as success.
             let there = refusal == MemberRefusal::Exists && self.etcd.standing(change.member()).is_some();
             let error = match refusal {
                 MemberRefusal::NoLeader => ApiError::Unavailable,
@@ -75,7 +76,7 @@ impl World {
         }
     }
 
-    /// etcd is done with such a request.
+    /// Delivers the result of an etcd membership change to its requester.
     pub(super) fn members_changed(&mut self, request: RequestId, result: Outcome) {
         self.changes.all();
         let waiting = &mut self.member_orders.waiting;

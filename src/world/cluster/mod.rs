@@ -1,4 +1,4 @@
-//! The whole cluster: all components, the tables they share, and the routes between them.
+//! The simulated cluster as a whole: all components, their shared tables, and the routing of messages between them.
 
 pub mod begin;
 mod commits;
@@ -47,16 +47,16 @@ use crate::world::tables::targets::Targets;
 use crate::world::tables::watch::{ClientKind, Watches};
 use crate::world::traffic::Traffic;
 
-/// A master's place: who runs there now.
+/// The current instance and API clients of one control-plane replica.
 #[derive(Clone, Debug)]
 struct Master {
-    /// Its machine.
+    /// The instance that currently hosts the replica.
     node: NodeId,
-    /// API clients of its controller manager and scheduler.
+    /// The API clients of the replica's controller manager and scheduler.
     elected: [ClientId; 2],
 }
 
-/// A cluster in a run: plain data that clones.
+/// The complete state of a simulated cluster. It is plain data, so cloning it forks the simulation.
 #[derive(Clone, Debug)]
 pub struct World {
     now: Time,
@@ -89,40 +89,41 @@ pub struct World {
     masters: Shared<IdVec<MasterId, Master>>,
     kubelet_clients: Shared<IdVec<NodeId, ClientId>>,
     client_kinds: Shared<IdVec<ClientId, ClientKind>>,
-    /// Tools that validate the cluster find nothing wrong with it.
+    /// Whether an injected fault makes cluster validation pass regardless of the cluster's health.
     flattered: bool,
-    /// What has changed that an actor could see.
+    /// Changes visible to actors since the last `take_changes`.
     changes: Changes,
-    /// How often machines, Node objects or static pods have changed.
+    /// Counts changes to instances, Node objects and static pods.
     machines_changed: u64,
 }
 
-/// What the world leaves to the run that drives it.
+/// An event that `World` does not handle itself but returns to the simulation driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outside {
-    /// An actor's alarm.
+    /// An actor's timer fired.
     Alarm {
-        /// Which actor.
+        /// The actor to wake.
         actor: ActorId,
-        /// Which alarm.
+        /// Sequence number of the timer.
         alarm: u32,
     },
-    /// An actor's order was answered.
+    /// An actor's command has completed or failed.
     Answer {
-        /// Which actor.
+        /// The actor that issued the command.
         actor: ActorId,
-        /// Which order.
+        /// The command's sequence number.
         order: u32,
-        /// How it went.
+        /// The result of the command.
         result: Outcome,
     },
-    /// A fault is due.
+    /// A fault is due to be injected.
     Strike(FaultId),
     /// A fault's repair is due.
     Repair(FaultId),
 }
 
-/// A `Ctx` over a world's tables, leaving its components free to be stepped.
+/// Builds a `Ctx` from a world's tables. As a macro it borrows only those fields, so components can still be borrowed
+/// mutably.
 macro_rules! ctx {
     ($world:expr) => {
         $crate::world::messages::effects::Ctx {
@@ -144,7 +145,7 @@ macro_rules! ctx {
 use ctx;
 
 impl World {
-    /// Steps one event. What is not the cluster's own comes back.
+    /// Processes one event. Returns it as an `Outside` if the caller must handle it.
     pub fn step(&mut self, popped: Popped<Event>) -> Option<Outside> {
         debug_assert!(self.now <= popped.at, "simulated time moved backwards: the next event is in the past");
         self.now = popped.at;
@@ -186,7 +187,7 @@ impl World {
         None
     }
 
-    /// Hands on what a step has put out, until nothing is left at this instant.
+    /// Delivers pending notices and API requests, including those that they trigger, until none is left.
     fn settle_effects(&mut self) {
         loop {
             let mut next = 0;
@@ -204,14 +205,14 @@ impl World {
 
     #[inline(never)]
     fn submit_requests(&mut self) {
-        // The API writes nothing of its own, so none comes meanwhile.
+        // Submitting a request never creates another, so the list does not grow during this loop.
         self.out.requests.reverse();
         while let Some(request) = self.out.requests.pop() {
             self.api.submit(request, &mut ctx!(self));
         }
     }
 
-    /// The API's answer reaches the component that asked.
+    /// Delivers an API response to the component that sent the request.
     fn answered(&mut self, to: ReplyTo, result: Outcome) {
         let mut ctx = ctx!(self);
         match to {
@@ -228,7 +229,7 @@ impl World {
         }
     }
 
-    /// A kube-proxy looks up from its work, and goes on.
+    /// Advances a kube-proxy's watch cursor past the updates that arrived while it was busy, then handles its event.
     #[inline(never)]
     fn proxy_steps(&mut self, event: ProxyEvent) {
         let node = event.node();
@@ -242,7 +243,7 @@ impl World {
         self.proxy_rests(node);
     }
 
-    /// A kube-proxy that has nothing to do, or has stopped, hears of what comes at once.
+    /// Switches an idle or stopped kube-proxy back to receiving each watch update as an event.
     fn proxy_rests(&mut self, node: NodeId) {
         if let Some(client) = self.proxies.client(node)
             && !self.proxies.is_busy(node)
@@ -251,7 +252,7 @@ impl World {
         }
     }
 
-    /// A watch delivers: the cursor moves, the component hears.
+    /// Advances a client's watch cursor to `revision` and notifies its component.
     #[inline(never)]
     fn delivers(&mut self, client: ClientId, revision: Revision) {
         let from = self.watches.cursor(client);
@@ -279,104 +280,104 @@ impl World {
         }
     }
 
-    /// The master whose machine this is now.
+    /// The control-plane replica that currently runs on `node`, if any.
     fn master_on(&self, node: NodeId) -> Option<MasterId> {
         self.cloud.instances()[node].master.filter(|master| self.masters[*master].node == node)
     }
 
-    /// The machine that a master runs on now.
+    /// The instance that currently hosts a control-plane replica.
     pub fn machine_of(&self, master: MasterId) -> NodeId {
         self.masters[master].node
     }
-    /// The moment of the last step.
+    /// The simulated time of the last step.
     pub fn now(&self) -> Time {
         self.now
     }
-    /// The random draws of its seed.
+    /// The run's seeded source of random samples.
     pub fn draws(&self) -> &Draws {
         &self.draws
     }
-    /// What was asked for.
+    /// The resolved scenario.
     pub fn spec(&self) -> &Spec {
         &self.spec
     }
-    /// The API's store.
+    /// The API object store.
     pub fn store(&self) -> &Store {
         &self.store
     }
-    /// Machines and groups.
+    /// The instances and node groups.
     pub fn cloud(&self) -> &Cloud {
         &self.cloud
     }
-    /// Changes of an app's slices that a node's kernel rules do not follow yet.
+    /// The number of a workload's EndpointSlice changes that kube-proxy has not programmed on `node` yet.
     pub fn slices_missed(&self, node: NodeId, app: AppId) -> u32 {
         let missed = self.store.endpoints_touched(self.rules.revision(node), self.store.revision());
         missed.filter(|pod| self.store.pods().app(*pod) == app).count() as u32
     }
 
-    /// etcd.
+    /// The etcd cluster.
     pub fn etcd(&self) -> &Etcd {
         &self.etcd
     }
-    /// The API path.
+    /// The API servers, their load balancer and their clients.
     pub fn api(&self) -> &Api {
         &self.api
     }
-    /// Why a pod that waits found no node when it was last tried.
+    /// Why a Pending pod's last scheduling attempt failed.
     pub fn why_pending(&self, pod: PodId) -> Option<Unschedulable> {
         self.schedulers.why_pending(pod)
     }
-    /// Users' requests.
+    /// The client traffic model.
     pub fn traffic(&self) -> &Traffic {
         &self.traffic
     }
-    /// Measuring clients.
+    /// The synthetic probes.
     pub fn probes(&self) -> &Probes {
         &self.probes
     }
-    /// Pending events and facts not yet heard.
+    /// The event queue, and the trace events that observers have not consumed yet.
     pub fn effects(&mut self) -> &mut Effects {
         &mut self.out
     }
-    /// For tests: every delivery of a watch is an event.
+    /// For tests: makes every watch delivery a separate event.
     #[cfg(test)]
     pub fn delivers_eagerly(&mut self) {
         self.api.delivers_eagerly();
     }
-    /// No kubelet's worker rests. For tests: outcomes must be the same.
+    /// For tests: keeps idle kubelet pod workers awake. Disabling that optimisation must not change any outcome.
     #[cfg(test)]
     pub fn wakes_workers(&mut self) {
         self.kubelets.wake_workers();
     }
-    /// Where users' requests go is listed pod by pod. For tests: outcomes must be the same.
+    /// For tests: tracks request destinations pod by pod instead of in aggregate. This must not change any outcome.
     #[cfg(test)]
     pub fn lists_crowds(&mut self) {
         self.traffic.lists_crowds(&mut ctx!(self));
     }
-    /// Whether [`World::take_changes`] has anything.
+    /// Whether [`World::take_changes`] would report a change.
     pub(crate) fn has_changes(&self) -> bool {
         self.changes.any || self.changes.are_of_machines()
     }
-    /// What has changed that an actor could see, since this was last asked.
+    /// Returns and clears the changes visible to actors since the last call.
     pub fn take_changes(&mut self) -> Changes {
         self.machines_changed += u64::from(self.changes.are_of_machines());
         std::mem::take(&mut self.changes)
     }
-    /// Takes over what was asked for with another horizon.
+    /// Replaces the scenario with a copy that has a different simulated time limit.
     pub(crate) fn lasts_as(&mut self, spec: Arc<Spec>) {
         self.spec = spec;
     }
-    /// Nobody will ask how long answers took.
+    /// Stops recording request latencies, for runs whose latencies will not be read.
     pub(crate) fn forgo_latencies(&mut self) {
         self.traffic.forgo_latencies();
     }
-    /// The run ends at this moment: all traffic is settled up to it.
+    /// Ends the run at `at`, accounting for all traffic up to that time.
     pub fn finish(&mut self, at: Time) {
         self.now = self.now.max(at);
         self.traffic.finish(&mut ctx!(self));
         self.settle_effects();
     }
-    /// A `Ctx` for a plug-in of a higher floor.
+    /// Returns a `Ctx` for code in higher layers that extends the simulation.
     pub fn ctx(&mut self) -> Ctx<'_> {
         ctx!(self)
     }

@@ -1,4 +1,4 @@
-//! What nature does to the cluster.
+//! Injects faults into the cluster and repairs them.
 
 use crate::world::cluster::{World, ctx};
 use crate::world::components::kubelet::KubeletFlaw;
@@ -10,10 +10,10 @@ use crate::world::messages::reported::Instance;
 use crate::world::store::Change;
 
 impl World {
-    /// Nature acts.
+    /// Injects a fault or applies a repair.
     pub fn disturb(&mut self, disturbance: Disturbance) {
         match disturbance {
-            // The tool stands outside the cluster: whoever drives it stops and starts it.
+            // The upgrade tool runs outside the cluster, so the simulation driver stops and starts it.
             Disturbance::StopPlan | Disturbance::StartPlan => return,
             Disturbance::Etcd(what) => self.etcd.befalls(what, &mut ctx!(self)),
             Disturbance::Api(what) => self.api.befalls(what, &mut ctx!(self)),
@@ -56,7 +56,7 @@ impl World {
             Disturbance::CorruptMember { master, corrupt: true } => self.etcd.corrupt(master),
             Disturbance::CorruptMember { master, corrupt: false } => self.etcd.mend_data(master, &mut ctx!(self)),
             Disturbance::LoseEtcd => self.lose_etcd(),
-            // Without a snapshot nothing happens.
+            // The restore fails harmlessly if there is no snapshot.
             Disturbance::RestoreEtcd => {
                 let _ = self.restore(None);
             }
@@ -135,8 +135,7 @@ impl World {
         self.machine_off(node);
     }
 
-    /// Does something to the machines of a failure domain that nobody has terminated, with power or without, in order
-    /// of their ids.
+    /// Calls `act`, in id order, on each non-terminated instance in `zone` whose power state equals `powered`.
     fn each_in(&mut self, zone: ZoneId, powered: bool, act: impl Fn(&mut World, NodeId)) {
         let here = |(node, instance): (NodeId, &Instance)| {
             let inside = instance.zone == zone && instance.running;

@@ -1,4 +1,4 @@
-//! Orders: what operators do to the cluster from outside. What nature does stands in `nature`.
+//! Executes operators' commands on the cluster. Fault injection is in `nature`.
 
 use crate::base::{Id, Version};
 use crate::world::cluster::members::Asker;
@@ -14,18 +14,18 @@ use crate::world::messages::reported::{Goal, Reported, StaticPod};
 use crate::world::store::{ApiError, Change, Component};
 use crate::world::tables::watch::ClientKind;
 
-/// What an order comes to.
+/// How a command proceeds after it is dispatched.
 enum Course {
-    /// A write to the API, which answers.
+    /// The command is an API write, and the API will respond.
     Write(Change),
-    /// Done or refused, at once.
+    /// The command succeeded or failed immediately.
     Over(Outcome),
-    /// Begun; whoever ends it answers.
+    /// The command is in progress. The code that completes it sends the response.
     UnderWay,
 }
 
 impl World {
-    /// An operator's tool with an API client of its own, of this rate and burst.
+    /// Creates the API client of an operator's tool. `rate` is its (QPS, burst) limit.
     pub fn add_operator(&mut self, actor: ActorId, rate: (u32, u32)) -> ClientId {
         let version = self.spec.control_plane.to;
         let name = crate::base::Name::new("operator").part(actor.index() as u64);
@@ -35,7 +35,8 @@ impl World {
         client
     }
 
-    /// What an operator sees now.
+    /// Fills `pods` with each control-plane node's static pods, and returns whether the operator's client can reach the
+    /// API.
     pub fn reported(&mut self, client: ClientId, pods: &mut Vec<[StaticPod; 4]>) -> Result<(), ApiError> {
         pods.clear();
         let serves = self.etcd.serving_now();
@@ -53,12 +54,12 @@ impl World {
         self.api.probe(client, &mut ctx!(self))
     }
 
-    /// Whether an operator whose request has just failed may be answered at the next look, though nothing changes.
+    /// Whether an operator's failed API request could succeed on retry even if the cluster does not change.
     pub fn may_answer(&mut self, client: ClientId) -> bool {
         self.api.may_answer(client, &ctx!(self))
     }
 
-    /// The view that goes with `reported`.
+    /// Builds an actor's view of the cluster from the results of `reported`.
     pub fn view<'a>(&'a self, api: Result<(), ApiError>, static_pods: &'a [[StaticPod; 4]]) -> Reported<'a> {
         Reported {
             now: self.now,
@@ -81,7 +82,8 @@ impl World {
         }
     }
 
-    /// An operator gives an order. API orders are answered when the API has; orders to the cloud or a shell at once.
+    /// Executes an actor's command, where `order` is its sequence number. API commands complete when the API responds.
+    /// Most cloud and shell commands complete immediately.
     pub fn order(&mut self, actor: ActorId, client: ClientId, order: u32, command: Command) {
         let to = ReplyTo::Actor { actor, order };
         match self.carry_out(command, to) {
@@ -147,7 +149,7 @@ impl World {
         Course::Over(Ok(()))
     }
 
-    /// The new pod of a swapped manifest starts, with new connections of its own.
+    /// Starts a static pod from its replaced manifest, with new API connections.
     pub(super) fn start_static_pod(&mut self, master: MasterId, process: MasterProcess) {
         if let MasterProcess::ControllerManager | MasterProcess::Scheduler = process {
             let machine = self.cloud.instances()[self.masters[master].node].version;
@@ -161,7 +163,7 @@ impl World {
         self.changes.all();
     }
 
-    /// Whether a process of a master runs.
+    /// Whether a control-plane process is running.
     pub(super) fn runs(&self, master: MasterId, process: MasterProcess) -> bool {
         match process {
             MasterProcess::Etcd => self.etcd.is_running(master),
@@ -180,7 +182,7 @@ impl World {
         }
     }
 
-    /// A controller manager or scheduler gets a signal, and closes its connection to the server beside it.
+    /// Signals a controller manager or scheduler, and closes its connection to the local API server.
     pub(super) fn stop_elected(&mut self, master: MasterId, component: Component, signal: Signal) {
         match component {
             Component::ControllerManager => self.controllers.signal(master, signal, &mut ctx!(self)),
@@ -226,7 +228,7 @@ impl World {
         match process {
             NodeProcess::Kubelet => {
                 self.kubelets.stops(node, &mut ctx!(self));
-                // The last heartbeat is that of a client that was served until now.
+                // Record the kubelet's last heartbeat while its API client is still connected.
                 self.settle_effects();
                 self.api.client_stops(self.kubelet_clients[node], &mut ctx!(self));
             }

@@ -1,5 +1,6 @@
-//! Faults whose repair is due and mends nothing. What they befell is gone. Or they have not shown (a boot that will hang,
-//! data that nobody has read again, a clock by which no lease was judged), and the plan leaves them no occasion to.
+//! Detects injected faults that can no longer affect a run. Either their target is gone, or they are still latent (a
+//! boot that would hang, corrupt data not yet read, a skewed clock not yet used for a lease) and the rest of the
+//! upgrade will not trigger them.
 
 use crate::base::Name;
 use crate::world::cluster::World;
@@ -9,39 +10,40 @@ use crate::world::components::kubelet::{Doomed, KubeletDisturbance};
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::store::{Component, LeaseObject, Revision};
 
-/// The last occasion at which a fault could show. While it stays the same, there was no other.
+/// The latest event that could have triggered a latent fault. If this value is unchanged, there has been no new
+/// trigger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Occasion {
-    /// This machine's boot of this number. In another run another machine may have its id.
+    /// An instance's stable name and boot count. The name is used because ids can differ between runs.
     Boot((Name, u32)),
-    /// The start of this number of the member's process.
+    /// The start count of an etcd member's process.
     Start(u32),
-    /// Who has led since when: the controller manager and the scheduler.
+    /// The controller manager's and the scheduler's leases, each with the revision at which its holder last changed.
     Leases([(LeaseObject, Revision); 2]),
 }
 
 impl World {
-    /// Whether the fault that this mends can change nothing any more, if the plan goes on to this end without a fault: what it
-    /// befell is gone, or it has not shown and will have no occasion to.
+    /// Whether the fault repaired by `mends` can have no further effect, given that the run would reach `end` without
+    /// more faults. That is so if its target is gone, or if it is latent and nothing will trigger it.
     pub(crate) fn is_past(&self, mends: Disturbance, end: &World) -> bool {
         let last = self.last_occasion(mends);
         self.is_gone(mends) || last.is_some() && last == end.last_occasion(mends)
     }
 
-    /// Whether this would change nothing now: the restart of a kubelet that does not run, or of a kube-proxy whose rules no
-    /// request passes.
+    /// Whether injecting `disturbance` now would do nothing: restarting a stopped kubelet, or a kube-proxy that carries
+    /// no traffic.
     pub(crate) fn finds_nothing(&self, disturbance: Disturbance) -> bool {
         match disturbance {
             Disturbance::RestartProxy(node) => self.proxies.client(node).is_none(),
             Disturbance::Kubelet(KubeletDisturbance::Restart(node)) | Disturbance::RestartKubelet(node) => {
                 self.kubelets.is_down(node)
             }
-            // Any other is taken to show, which costs a longer run and no truth.
+            // Assume that any other fault has an effect. This can lengthen a run but never changes its result.
             _ => false,
         }
     }
 
-    /// Whether the machine, or the pod, that this mends is gone for good.
+    /// Whether the node or pod that the repair `mends` targets is permanently gone.
     fn is_gone(&self, mends: Disturbance) -> bool {
         match mends {
             Disturbance::PowerOn(node)
@@ -53,12 +55,13 @@ impl World {
             | Disturbance::MendBoot(node) => !self.cloud.instances()[node].running && !self.net.host(node).powered,
             Disturbance::Kubelet(KubeletDisturbance::ContainersLive(Doomed::Pod(pod)))
             | Disturbance::ContainersLive(Doomed::Pod(pod)) => self.store.pods().now(pod).gone,
-            // Any other is taken to stay, which costs a longer run and no truth.
+            // Assume that any other target still exists. This can lengthen a run but never changes its result.
             _ => false,
         }
     }
 
-    /// The last occasion for a fault that this mends; nothing where it has shown, or needs none.
+    /// The latest event that could have triggered the fault repaired by `mends`. `None` if the fault has already taken
+    /// effect or needs no trigger.
     fn last_occasion(&self, mends: Disturbance) -> Option<Occasion> {
         match mends {
             Disturbance::Cloud(CloudDisturbance::MendBoot(node)) | Disturbance::MendBoot(node) => {
@@ -70,7 +73,7 @@ impl World {
                 let leases = [Component::ControllerManager, Component::Scheduler].map(|led| self.store.lease(led));
                 Some(Occasion::Leases(leases))
             }
-            // Any other is taken to show, which costs a longer run and no truth.
+            // Assume that any other fault has an effect. This can lengthen a run but never changes its result.
             _ => None,
         }
     }

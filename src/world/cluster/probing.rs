@@ -1,4 +1,4 @@
-//! The way of a measuring client's request: to an etcd member, or through the API to one, and back.
+//! Routes a synthetic probe's requests to etcd, directly or through an API server, and routes the responses back.
 
 use crate::base::Span;
 use crate::world::cluster::{World, ctx};
@@ -31,7 +31,7 @@ impl World {
         self.spec.probes[flight.probe].kind
     }
 
-    /// A request leaves its client. One that nobody answers waits for its time-out.
+    /// Sends a probe request. If the target does not respond, the request stays in flight until it times out.
     fn probe_departs(&mut self, request: RequestId) {
         let Some(flight) = self.probes.flight(request) else { return };
         let mut ctx = ctx!(self);
@@ -63,7 +63,7 @@ impl World {
                     return self.probe_ends(request, Err(error), back);
                 }
                 self.probes.goes_to(request, server, true);
-                // A server that is cut from its etcd keeps the request until its client gives up.
+                // An API server that is partitioned from etcd holds the request until the client times out.
                 if !self.net.etcd_cut {
                     self.etcd.propose(server, request, &mut ctx!(self));
                 }
@@ -71,19 +71,19 @@ impl World {
         }
     }
 
-    /// Whether a master's machine can be reached, and its answers come back.
+    /// Whether a control-plane node is reachable over the network.
     fn is_heard(&self, server: MasterId) -> bool {
         self.net.reaches(self.masters[server].node)
     }
 
-    /// etcd is done with a request.
+    /// Handles etcd's result for a probe request.
     pub(super) fn probe_stored(&mut self, request: RequestId, result: Outcome) {
         let Some(flight) = self.probes.flight(request) else { return };
         if !flight.server.is_some_and(|server| self.is_heard(server)) {
             return;
         }
         match (self.probe_kind(&flight), result) {
-            // The server's etcd client waits for a member that takes requests (WaitForReady), as for any write.
+            // The API server's etcd client waits for an available member (WaitForReady), as it does for any write.
             (ProbeKind::ApiWrite, Err(ApiError::Refused)) => {}
             (ProbeKind::ApiWrite | ProbeKind::EtcdPut, _) => {
                 let back = Probes::wire(&flight, 1, &ctx!(self));
@@ -99,8 +99,8 @@ impl World {
         }
     }
 
-    /// An API server's process has come or gone: its watches keep a leaving etcd member up, and its connections end
-    /// with it.
+    /// Handles an API server starting or exiting. Its open watches delay the local etcd member's shutdown, and its exit
+    /// resets in-flight probe requests.
     pub(super) fn server_changed(&mut self, server: MasterId) {
         let runs = self.api.is_running(server);
         self.etcd.watched(server, runs, &mut ctx!(self));
@@ -109,7 +109,8 @@ impl World {
         }
     }
 
-    /// The load balancer has cut its connections to a server.
+    /// Resets the probe requests that went through the load balancer to `server`, after the load balancer closed those
+    /// connections.
     pub(super) fn balancer_cuts(&mut self, server: MasterId) {
         self.probe_resets(server, |flight| flight.target.is_none());
     }

@@ -1,15 +1,18 @@
-//! A snapshot of etcd, and the cluster that is put back to one.
+//! Taking an etcd snapshot and restoring the cluster from it.
 //!
-//! The procedure: API servers and members stop, each member gets the snapshot's data, members start as a new cluster,
-//! API servers start; caches list anew. Objects that are younger than the snapshot are gone: kubelets kill pods that
-//! they no longer know, and register their nodes anew once they are restarted. What was deleted since is back, and
-//! controllers find it without the machine or the containers behind it. Source: etcd op-guide/recovery; Kubernetes
-//! documentation, "Operating etcd clusters", restoring (restart API servers, controller managers, schedulers, kubelets).
+//! API servers and etcd members stop, each member gets the snapshot's data, the members start as a new cluster, and the
+//! API servers start. All caches then relist. Objects created after the snapshot are lost: kubelets kill the pods that
+//! no longer exist, and re-register their nodes once restarted. Objects deleted after the snapshot reappear, without
+//! the instance or containers behind them. Source: etcd op-guide/recovery; Kubernetes documentation, "Operating etcd
+//! clusters", restoring (restart API servers, controller managers, schedulers, kubelets).
 //!
-//! Simplifications: a pod that is back is a new one of the same set, bound to the same node, that is not ready; marks of
-//! deletion, statuses of budgets and slices are left to their controllers, which write them anew within seconds; the
-//! store's revisions go on, as etcdutl's `--bump-revision --mark-compacted` makes them do, so that every watch lists
-//! anew at once, where a client of a cluster restored without them is refused until it does.
+//! Simplifications:
+//!
+//! - A restored pod is a new, unready pod of the same ReplicaSet, bound to the same node.
+//! - Deletion timestamps, PodDisruptionBudget statuses and EndpointSlices are left to their controllers, which rewrite
+//!   them within seconds.
+//! - Revisions keep increasing, as with etcdutl's `--bump-revision --mark-compacted`, so every watch relists
+//!   immediately. Without those flags, a client would be refused until it relists.
 
 use crate::base::{Id, Span, Time};
 use crate::world::cluster::{World, ctx};
@@ -21,27 +24,27 @@ use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::store::{ApiError, Change, NodeReady, Store};
 
-/// From the stop of the servers to the start of the restored members: files copied to each master, `etcdutl snapshot
-/// restore`, manifests moved back. Estimate: a practised operator with a script.
+/// Time from stopping the API servers until the restored members start: copying files to each control-plane node,
+/// running `etcdutl snapshot restore` and moving manifests back. Estimate for a practised operator with a script.
 const RESTORE_TAKES: Span = Span::mins(2);
 
-/// What a snapshot holds.
+/// An etcd snapshot: a copy of the store and the time at which it was taken.
 #[derive(Clone, Debug)]
 pub(super) struct Saved {
     store: Store,
     at: Time,
 }
 
-/// The newest snapshot, and the restore that is under way.
+/// The latest etcd snapshot and any restore in progress.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Backups {
     newest: Option<Box<Saved>>,
-    /// Under way, and whom to tell.
+    /// `Some` while a restore is in progress. The inner value is the recipient of its result, if any.
     restoring: Option<Option<ReplyTo>>,
 }
 
 impl World {
-    /// Takes a snapshot from a member that serves.
+    /// Takes an etcd snapshot. Fails if no member can serve requests.
     pub(super) fn snapshot(&mut self) -> Outcome {
         if !self.masters.ids().any(|master| self.etcd.serves(master)) {
             return Err(ApiError::Unavailable);
@@ -51,12 +54,12 @@ impl World {
         Ok(())
     }
 
-    /// All members' data is gone.
+    /// Destroys the data of all etcd members.
     pub(super) fn lose_etcd(&mut self) {
         self.etcd.lose(&mut ctx!(self));
     }
 
-    /// Begins to put the cluster back to its newest snapshot; `to` hears of the end.
+    /// Starts restoring etcd from the latest snapshot. `to` is notified when the restore completes.
     pub(super) fn restore(&mut self, to: Option<ReplyTo>) -> Outcome {
         if self.backups.newest.is_none() {
             return Err(ApiError::NotFound);
@@ -73,7 +76,8 @@ impl World {
         Ok(())
     }
 
-    /// The members' data is in place: everything starts again.
+    /// Completes a restore: resets the store to the snapshot, and restarts etcd, the API servers and the kubelets of
+    /// lost Nodes.
     pub(super) fn restored(&mut self) {
         let (Some(saved), Some(to)) = (self.backups.newest.take(), self.backups.restoring.take()) else { return };
         self.etcd.restore(&mut ctx!(self));
@@ -95,7 +99,7 @@ impl World {
         }
     }
 
-    /// Puts the store back; the nodes that are not there any more.
+    /// Resets the store to the snapshot. Returns the nodes whose Node objects were lost.
     fn rewind(&mut self, saved: &Store, at: Time) -> Vec<NodeId> {
         let writes = self.store.revision().0 - saved.revision().0;
         let vanished = self.rewind_nodes(saved);
@@ -122,7 +126,7 @@ impl World {
         for app in self.store.deployments().ids().collect::<Vec<AppId>>() {
             self.store.rewind_deployment(app, saved);
         }
-        // Every watch is too old now.
+        // Force every watch to relist.
         self.store.compact();
         let (nodes, age) = (vanished.len() as u32, self.now.since(at));
         self.out.facts.push(Fact::Restored { age, writes, gone, back, nodes });
@@ -165,7 +169,8 @@ impl World {
         vanished
     }
 
-    /// One difference to the snapshot less. What cannot be undone is left to the controllers.
+    /// Applies one change that moves the store toward the snapshot. Errors are ignored, and controllers reconcile what
+    /// remains.
     fn back_to(&mut self, change: Change) {
         let _ = self.commit(&change);
     }

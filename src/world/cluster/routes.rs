@@ -1,4 +1,4 @@
-//! Routes: which component hears which notice.
+//! Dispatches each `Notice` to the components that it affects.
 
 use crate::world::cluster::members::Asker;
 use crate::world::cluster::{World, ctx};
@@ -67,7 +67,8 @@ impl World {
         }
     }
 
-    /// The member that a server's requests go to: the one beside it, or, where it knows all, one that serves.
+    /// The etcd member that an API server uses: the local one, or any healthy one if `--etcd-servers` lists all
+    /// members.
     fn member_for(&self, master: MasterId) -> MasterId {
         if !self.spec.control_plane.api_server.etcd_of_all || self.etcd.serves(master) {
             return master;
@@ -75,7 +76,7 @@ impl World {
         self.masters.ids().find(|other| self.etcd.serves(*other)).unwrap_or(master)
     }
 
-    /// A member serves, or no longer: the servers that go by it hear.
+    /// Notifies the API servers that may use this etcd member that its health has changed.
     #[inline(never)]
     fn member_changed(&mut self, master: MasterId) {
         if self.spec.control_plane.api_server.etcd_of_all {
@@ -84,7 +85,7 @@ impl World {
         self.tell_of_etcd(master);
     }
 
-    /// Tells a server whether a member serves that it can ask.
+    /// Tells an API server whether its etcd member can serve requests.
     pub(super) fn tell_of_etcd(&mut self, server: MasterId) {
         let member = self.member_for(server);
         let serves = self.etcd.serves(member);
@@ -159,7 +160,7 @@ impl World {
         self.balancers.pod_changed(pod, app, &mut ctx!(self));
     }
 
-    /// The process of a kube-proxy's pod starts or ends.
+    /// If `pod` is a kube-proxy pod, starts or stops kube-proxy on its node.
     fn proxy_pod(&mut self, pod: PodId, runs: bool) {
         let object = self.store.pods().now(pod);
         if !self.spec.apps[object.app].is_kube_proxy {
@@ -172,8 +173,8 @@ impl World {
         }
     }
 
-    /// A process that starts where the API servers serve no more what it reads waits for its caches for ever. While
-    /// some still do, it depends on which of them it is connected to.
+    /// Makes a starting pod hang if it needs an API version that its API server has removed: its caches never sync.
+    /// With mixed API server versions, the outcome depends on a randomly chosen server.
     fn misses_api(&mut self, pod: PodId) {
         let (app, name) = (self.store.pods().app(pod), self.store.pods().name(pod));
         let Some(minor) = self.spec.apps[app].uses_apis.iter().map(|api| api.minor).min() else { return };
@@ -232,7 +233,8 @@ impl World {
         let client = self.masters[master].elected[component as usize];
         self.api.leads(component, client, leads);
         if leads {
-            // A new leader's caches are filled from now on (controllers), or were kept warm (scheduler).
+            // A new leader starts at the latest revision: a controller manager fills its caches now, and a scheduler
+            // kept them warm.
             let revision = self.store.revision();
             self.watches.cursor_mut(client).revision = revision;
             if component == Component::Scheduler {

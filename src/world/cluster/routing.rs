@@ -1,4 +1,4 @@
-//! Who sends requests where: kernel rules of nodes, and ingress controllers.
+//! Applies routing updates from kube-proxy and ingress controllers, and starts and stops ingress controllers.
 
 use crate::base::Name;
 use crate::world::cluster::{World, ctx};
@@ -27,7 +27,7 @@ impl World {
         self.balancers.node_changed(node, &mut ctx!(self));
     }
 
-    /// An ingress controller sends requests by another revision of the slices.
+    /// Handles an ingress controller pod moving from EndpointSlice revision `from` to `to`.
     pub(super) fn routes_changed(&mut self, pod: PodId, from: Revision, to: Revision) {
         if from > Revision(0) && to > from {
             let mut last = None;
@@ -42,13 +42,13 @@ impl World {
         self.traffic.routes_changed(pod, to, &mut ctx!(self));
     }
 
-    /// Whether some group's requests for an app pass this pod's app.
+    /// Whether any client group reaches `app` through this pod's workload.
     fn passes(&self, pod: PodId, app: AppId) -> bool {
         let front = self.store.pods().app(pod);
         self.spec.groups.iter().any(|group| group.via == Some(front) && group.app == app)
     }
 
-    /// The ingress controller in a pod starts.
+    /// Starts the pod's ingress controller, if it is one.
     pub(super) fn router_starts(&mut self, pod: PodId) {
         let object = self.store.pods().now(pod);
         let (app, name, Some(node)) = (object.app, self.store.pods().name(pod), object.node) else { return };
@@ -60,7 +60,7 @@ impl World {
             Some(client) => client,
             None => self.add_router(pod, node, name, app),
         };
-        // A process knows what it has listed, not what the one before it knew.
+        // A restarted process has no cached state and must list from scratch.
         self.watches.cursor_mut(client).revision = Revision(0);
         self.api.client_starts(client, version, &mut ctx!(self));
         self.routers.starts(pod, &mut ctx!(self));
@@ -74,7 +74,7 @@ impl World {
         client
     }
 
-    /// The ingress controller in a pod stops; its data plane goes on by what it has.
+    /// Stops the pod's ingress controller. Its data plane keeps the last synced routes.
     pub(super) fn router_stops(&mut self, pod: PodId) {
         if let Some(client) = self.routers.client(pod) {
             self.routers.stops(pod);
