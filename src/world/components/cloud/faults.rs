@@ -1,69 +1,69 @@
-//! What befalls machines and their groups short of a loss of power.
+//! Faults of instances and node groups, other than power loss.
 
 use super::Cloud;
 use crate::base::Span;
 use crate::world::ids::{NodeId, PoolId, ZoneId};
 use crate::world::messages::effects::Ctx;
 
-/// Something that keeps groups from launching machines for a time.
+/// A temporary condition that prevents node groups from launching instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Trouble {
-    /// The account may run no machine more.
+    /// The cloud account's instance quota is exhausted.
     Quota,
-    /// A zone has no machine to give to anybody.
+    /// A zone has no capacity for any node group.
     Zone(ZoneId),
-    /// What this group launches comes to nothing.
+    /// Every launch of this node group fails. `None` is the control plane.
     Group(Option<PoolId>),
 }
 
-/// What a machine's image or start-up script lacks.
+/// A defect in an instance's image or start-up script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Flaw {
-    /// It does not boot.
+    /// The instance does not boot.
     NeverBoots,
-    /// Its kubelet runs, and the API refuses it: a wrong bootstrap token, CA or endpoint.
+    /// The kubelet runs but cannot register, as with a wrong bootstrap token, CA or endpoint.
     NeverRegisters,
-    /// Its node registers and stays NotReady: no container network.
+    /// The node registers but stays NotReady, as with a missing container network.
     NeverReady,
 }
 
-/// What nature does to machines and their groups.
+/// A fault or repair that affects instances or node groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CloudDisturbance {
-    /// Something keeps groups from launching machines.
+    /// Starts a condition that prevents instance launches.
     Trouble(Trouble),
-    /// Groups launch machines again.
+    /// Ends a condition that prevents instance launches.
     Mends(Trouble),
-    /// What a group launches has a flaw, or no longer.
+    /// Adds or removes a defect in the image that a node group launches.
     FlawedImage {
-        /// Which group; `None` for the masters.
+        /// The node pool, or `None` for the control plane.
         pool: Option<PoolId>,
-        /// What it lacks.
+        /// The defect of the image.
         flaw: Flaw,
-        /// Whether the flaw is there.
+        /// True adds the defect, false removes it.
         is: bool,
     },
-    /// A machine's boot hangs: the one under way, or its next.
+    /// Makes an instance's current boot hang, or its next one if it is not booting.
     HangBoot(NodeId),
-    /// It is powered off and on.
+    /// Ends `HangBoot`. An instance that is hanging is power-cycled.
     MendBoot(NodeId),
-    /// A machine's link goes down and comes back, again and again.
+    /// Makes a node's network link go down and up repeatedly.
     Flap {
-        /// The machine.
+        /// The node whose link flaps.
         node: NodeId,
-        /// How long it is down.
+        /// How long the link stays down in each cycle.
         down: Span,
-        /// How long it is up between.
+        /// How long the link stays up in each cycle.
         up: Span,
     },
-    /// The link stays.
+    /// Stops a node's link from flapping and leaves it up.
     MendFlap(NodeId),
 }
 
 impl Cloud {
-    /// Nature acts.
+    /// Injects a cloud fault or applies its repair.
     pub fn befalls(&mut self, what: CloudDisturbance, ctx: &mut Ctx<'_>) {
         match what {
             CloudDisturbance::Trouble(trouble) => self.trouble_begins(trouble),

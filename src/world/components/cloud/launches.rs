@@ -1,8 +1,9 @@
-//! Whether the cloud grants a group a machine: quota, room in a zone, failures; and when a group asks again.
+//! Decides whether an instance launch succeeds (quota, zone capacity, injected failures), and when a failed launch is
+//! retried.
 //!
 //! Sources: Amazon EC2 Auto Scaling, "Troubleshoot: instance launch failure" (InsufficientInstanceCapacity,
 //! InstanceLimitExceeded) and "Availability Zone distribution" (another zone when one fails); Compute Engine, "Creating
-//! managed instances" (a group retries a creation that failed, with growing pauses).
+//! managed instances" (a group retries a failed creation with increasing back-off).
 
 use super::{Cloud, CloudEvent, Trouble, group};
 use crate::world::ids::{NodeId, PoolId, ZoneId};
@@ -11,25 +12,25 @@ use crate::world::messages::event::Event;
 use crate::world::messages::fact::{Fact, Refusal};
 use crate::world::messages::reported::RefusedLaunch;
 
-/// A machine that a group wants.
+/// A node group's request to launch an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
-    /// In place of this one.
+    /// A replacement for this instance.
     Replace(NodeId),
-    /// One more, in this place; no pool: a master.
+    /// An additional instance at this position of a node pool, or of the control plane if `None`.
     Grow(Option<PoolId>, u32),
 }
 
-/// Launches of all groups: what keeps them, and which wait.
+/// Launch state of all node groups: conditions that block launches, and requests waiting for a retry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Launches {
     troubles: Vec<Trouble>,
-    /// Machines that were told to stop and are not off yet: they count for quota and room.
+    /// Instances that are shutting down. They still count against the quota and zone capacity.
     stopping: Vec<NodeId>,
-    /// Orders that were refused, and how often; `refused` says the same to actors, in the same order.
+    /// Failed launch requests with their failure counts. `refused` is a parallel list that actors can read.
     waiting: Vec<(Order, u32)>,
     refused: Vec<RefusedLaunch>,
-    /// Orders that were taken back before they were carried out.
+    /// Launch requests that were cancelled before they were fulfilled.
     forgone: Vec<Order>,
 }
 
@@ -52,11 +53,11 @@ impl Launches {
 }
 
 impl Cloud {
-    /// A trouble begins.
+    /// Starts a condition that prevents instance launches.
     pub fn trouble_begins(&mut self, trouble: Trouble) {
         self.launches.troubles.push(trouble);
     }
-    /// Groups launch machines again.
+    /// Ends a condition that prevents instance launches, and lets node pools rebalance their zones.
     pub fn trouble_ends(&mut self, trouble: Trouble, ctx: &mut Ctx<'_>) {
         if let Some(at) = self.launches.troubles.iter().position(|other| *other == trouble) {
             self.launches.troubles.remove(at);
@@ -65,8 +66,8 @@ impl Cloud {
             self.may_rebalance(pool, ctx);
         }
     }
-    /// A machine that was wanted for this place, of a worker group or of the masters, is wanted no longer; one that was
-    /// launched meanwhile stays.
+    /// Cancels the request for an additional instance at `slot` of a node pool, or of the control plane if `pool` is
+    /// `None`. An instance that has already launched is kept.
     pub fn forgo(&mut self, pool: Option<PoolId>, slot: u32) {
         if let Some(pool) = pool {
             self.grown[pool] -= 1;
@@ -75,7 +76,8 @@ impl Cloud {
         self.launches.forgone.push(Order::Grow(pool, slot));
     }
 
-    /// The zone in which an order is carried out now; without one it is given again after a pause.
+    /// Attempts a launch and returns its zone. Returns `None` if the request was cancelled, or if it failed and will be
+    /// retried after a back-off.
     pub(super) fn granted(&mut self, order: Order, ctx: &mut Ctx<'_>) -> Option<ZoneId> {
         let (pool, slot) = match order {
             Order::Replace(node) => (self.instances[node].pool, self.instances[node].slot),
@@ -121,7 +123,7 @@ impl Cloud {
         }
     }
 
-    /// Where a machine of this group finds room, in its own zone if it can.
+    /// Picks a zone with capacity for a new instance of `pool`, preferring `zone`, or returns why the launch fails.
     pub(super) fn place(&self, pool: Option<PoolId>, zone: ZoneId, ctx: &Ctx<'_>) -> Result<ZoneId, Refusal> {
         let launches = &self.launches;
         let machines = || self.instances.iter().filter(|machine| machine.running).count() + launches.stopping.len();
@@ -148,7 +150,7 @@ impl Cloud {
         others.min_by_key(|other| (self.standing(pool, *other), *other)).ok_or(Refusal::Zone)
     }
 
-    /// Machines of a group in a zone, those that are not off yet among them.
+    /// The number of a node group's instances in a zone, including those that are shutting down.
     fn standing(&self, pool: Option<PoolId>, zone: ZoneId) -> u32 {
         let here = |node: NodeId| self.instances[node].pool == pool && self.instances[node].zone == zone;
         let running = self.instances.entries().filter(|(node, machine)| machine.running && here(*node)).count();

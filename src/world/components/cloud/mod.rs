@@ -1,4 +1,5 @@
-//! Machines and their groups: terminated, detached, launched, booted; grown, retired, restarted; powered off and on.
+//! The cloud provider: node groups and the lifecycle of their instances (launch, boot, restart, detach, termination and
+//! power loss).
 
 mod faults;
 mod launches;
@@ -18,145 +19,147 @@ pub use faults::{CloudDisturbance, Flaw, Trouble};
 use launches::{Launches, Order};
 use upkeep::Upkeep;
 
-/// What the cloud does with machines.
+/// An instance lifecycle change that other components must react to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CloudNotice {
-    /// A group launches a machine in the place of this one, in this zone.
+    /// A node group launches the replacement for this instance, in this zone.
     Launches(NodeId, ZoneId),
-    /// A group launches one machine more, in this place and zone.
+    /// A node pool launches an additional instance at this position, in this zone.
     Grows(PoolId, u32, ZoneId),
-    /// A group launches one master more, in this place.
+    /// The control plane's node group launches an additional instance at this position, in this zone.
     GrowsMasters(u32, ZoneId),
-    /// A machine has booted; its kubelet, and a master's components, start.
+    /// An instance has booted. Its kubelet and any control-plane components start.
     MachineUp(NodeId),
-    /// A machine is told to stop, and waits for its kubelet to stop its pods.
+    /// Graceful node shutdown begins: the instance waits for its kubelet to stop its pods.
     ShutsDown(NodeId),
-    /// A machine begins to shut down (SIGTERM to all).
+    /// An instance begins to shut down, and all its processes get SIGTERM.
     MachineStops(NodeId),
-    /// A machine is off.
+    /// A terminated instance has powered off.
     MachineOff(NodeId),
-    /// A machine that restarts is off, and will boot again; whether its disk is wiped.
+    /// A rebooting instance has powered off and will boot again. The flag says whether its disk is wiped.
     MachineRestarts(NodeId, bool),
-    /// A machine's link comes back (true) or goes.
+    /// An instance's network link comes up (true) or goes down.
     Linked(NodeId, bool),
 }
 
-/// Inside the cloud.
+/// A scheduled event of an instance or node group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CloudEvent {
-    /// A machine that was told to stop is off.
+    /// A terminated instance finishes shutting down.
     GoesOff(NodeId),
-    /// A group launches the successor of this machine.
+    /// A node group tries to launch the replacement for this instance.
     Launches(NodeId),
-    /// A launched machine has booted.
+    /// An instance finishes booting.
     Boots {
-        /// The machine.
+        /// The booting instance.
         node: NodeId,
-        /// Of which boot; losing power in the middle of one ends it.
+        /// Sequence number of the boot. The event is ignored if the boot was interrupted, for example by a power loss.
         boot: u32,
     },
-    /// A group launches one machine more, in this place.
+    /// A node pool tries to launch an additional instance.
     Grows {
-        /// Which group.
+        /// The node pool.
         pool: PoolId,
-        /// Which place.
+        /// Position of the new instance in the pool.
         slot: u32,
     },
-    /// The masters' group launches one machine more, in this place.
+    /// The control plane's node group tries to launch an additional instance.
     GrowsMasters {
-        /// Which place.
+        /// Position of the new instance in the node group.
         slot: u32,
     },
-    /// A machine that was told to restart is off, and boots again.
+    /// A rebooting instance finishes shutting down and boots again.
     Restarts {
-        /// The machine.
+        /// The rebooting instance.
         node: NodeId,
-        /// Of which boot; losing power meanwhile ends it.
+        /// Sequence number of the boot. The event is ignored if the instance lost power in the meantime.
         boot: u32,
-        /// Whether its disk is wiped.
+        /// Whether the instance's disk is wiped.
         wiped: bool,
     },
-    /// A machine that was told to stop has waited long enough for its pods.
+    /// An instance's graceful node shutdown period expires.
     PodsLate(NodeId),
-    /// A group launches a machine in a zone that has too few.
+    /// Zone rebalancing launches an instance in the zone that has the fewest.
     Rebalances(PoolId),
-    /// It terminates one in the zone that has most.
+    /// Zone rebalancing terminates an instance in the zone that has the most.
     EvensOut(PoolId),
-    /// A group looks whether a machine of its own is healthy.
+    /// A node group runs its health check on an instance.
     Checks(NodeId),
-    /// A machine whose link flaps loses it, or gets it back.
+    /// A flapping network link goes down or comes up.
     Flaps {
-        /// The machine.
+        /// The node whose link flaps.
         node: NodeId,
-        /// Only the newest flapping counts.
+        /// Identifies the injection of the fault. Events of earlier injections are ignored.
         spell: u32,
     },
 }
 
-/// All machines and their groups.
+/// All instances and node groups.
 #[derive(Clone, Debug, Default)]
 pub struct Cloud {
     instances: IdVec<NodeId, Instance>,
     census: Census,
     names: IdVec<NodeId, Name>,
-    /// How often a machine has left its group or has begun to go.
+    /// Counts detachments and terminations of instances.
     left: u64,
-    /// Boots of each machine so far.
+    /// Each instance's boot sequence number, used to discard stale boot events.
     boots: IdVec<NodeId, u32>,
-    /// Version of machines launched from now on: of the masters, then of each worker group.
+    /// Version of new control-plane instances. `templates` holds the same for each node pool.
     masters_template: Version,
     templates: IdVec<PoolId, Version>,
-    /// By how many machines each worker group is asked to be larger than it began, or smaller.
+    /// Each node pool's desired size minus its initial size.
     grown: IdVec<PoolId, i32>,
-    /// Detached machines that run beside their successors, machines that a group was grown by, and since when.
+    /// Surge instances and when each became one: detached instances that run beside their replacements, and instances
+    /// added by scaling out.
     surge_since: Vec<(NodeId, crate::base::Time)>,
     extra: Span,
     launches: Launches,
     upkeep: Upkeep,
-    /// Machines that wait for their pods before they stop; those that boot again with whether their disk is wiped.
+    /// Instances in graceful node shutdown. The option is `None` for a termination and `Some(wipe the disk)` for a
+    /// reboot.
     stopping: Vec<(NodeId, Option<bool>)>,
-    /// Groups that are about to even out their zones.
+    /// Node pools with a zone rebalancing scheduled.
     rebalancing: Vec<PoolId>,
 }
 
 impl Cloud {
-    /// No machines yet; every group at this version.
+    /// Creates a cloud with no instances and every node group's template at `version`.
     pub fn new(version: Version, pools: usize) -> Cloud {
         let (templates, grown) = ((0..pools).map(|_| version).collect(), (0..pools).map(|_| 0).collect());
         Cloud { masters_template: version, templates, grown, ..Cloud::default() }
     }
 
-    /// All machines ever launched.
+    /// All instances ever launched.
     pub fn instances(&self) -> &IdVec<NodeId, Instance> {
         &self.instances
     }
 
-    /// The same by group and place.
+    /// An index of the instances by node group and position.
     pub(crate) fn census(&self) -> &Census {
         &self.census
     }
 
-    /// Those of any group that ever had a place of this number.
+    /// Every instance, of any node group, that ever had position `slot`.
     fn in_slot(&self, slot: u32) -> impl Iterator<Item = &Instance> {
         self.census.in_slot(slot).map(|node| &self.instances[node])
     }
 
-    /// Another number whenever a group has one machine more or less.
+    /// A counter that changes whenever a node group gains or loses an instance.
     pub fn fleet(&self) -> u64 {
         self.left + self.instances.len() as u64
     }
 
-    /// By how many machines each worker group is asked to be larger than it began.
+    /// Each node pool's desired size minus its initial size.
     pub fn grown_by(&self) -> &IdVec<PoolId, i32> {
         &self.grown
     }
 
-    /// The lineage of a machine, `pool/slot/incarnation`.
+    /// An instance's stable name, `pool/slot/incarnation`, which keys its random samples.
     pub fn name(&self, node: NodeId) -> Name {
         self.names[node]
     }
 
-    /// Adds a machine.
+    /// Records a new instance and returns its id.
     pub fn add(&mut self, instance: Instance, name: Name) -> NodeId {
         self.names.push(name);
         self.boots.push(0);
@@ -164,7 +167,7 @@ impl Cloud {
         self.instances.push(instance)
     }
 
-    /// Sets the version of machines launched from now on.
+    /// Sets the version of future instances of a node pool, or of the control plane if `pool` is `None`.
     pub fn set_template(&mut self, pool: Option<PoolId>, version: Version) {
         match pool {
             Some(pool) => self.templates[pool] = version,
@@ -172,12 +175,13 @@ impl Cloud {
         }
     }
 
-    /// A machine's packages are of this version from now on.
+    /// Sets the Kubernetes version installed on an instance.
     pub fn install(&mut self, node: NodeId, version: Version) {
         self.instances[node].version = version;
     }
 
-    /// The successor of a machine, as its group's template has it now; `incarnation` counts the place's machines.
+    /// Describes the replacement for `node`, from its group's current template. Also returns how many instances have
+    /// held that position before.
     pub fn successor(&self, node: NodeId) -> (Instance, u32) {
         let old = &self.instances[node];
         let same_place = |other: &&Instance| other.pool == old.pool && other.master == old.master;
@@ -189,7 +193,8 @@ impl Cloud {
         (Instance { version, label, detached: false, running: true, ..old.clone() }, incarnation)
     }
 
-    /// One machine more for a group, in this place, as the group's template has it now; how many it had before.
+    /// Describes an additional instance at `slot` of a node pool, from the pool's current template. Also returns how
+    /// many instances have held that position before.
     pub fn grown(&self, pool: PoolId, slot: u32, group: &str) -> (Instance, u32) {
         let incarnation = self.in_slot(slot).filter(|other| other.pool == Some(pool)).count() as u32;
         let first = format!("{group}-{}", slot + 1);
@@ -202,12 +207,13 @@ impl Cloud {
         )
     }
 
-    /// Launches that were refused and not granted since.
+    /// Failed launches that have not succeeded since.
     pub fn refused(&self) -> &[RefusedLaunch] {
         self.launches.refused()
     }
 
-    /// The machine of a new master in this place, as the masters' template has it now; how many the place had before.
+    /// Describes an additional control-plane instance at `slot`, from the current template. Also returns how many
+    /// instances have held that position before.
     pub fn grown_master(&self, master: MasterId, slot: u32, zone: ZoneId) -> (Instance, u32) {
         let same_place = |other: &&Instance| other.pool.is_none() && other.slot == slot;
         let incarnation = self.instances.iter().filter(same_place).count() as u32;
@@ -216,12 +222,12 @@ impl Cloud {
         (Instance { pool: None, master, slot, zone, version, detached: false, running: true, label }, incarnation)
     }
 
-    /// Machine time beyond the cluster's own size until now.
+    /// Total running time of surge instances, those beyond the cluster's normal size, up to `now`.
     pub fn extra_machine_time(&self, now: crate::base::Time) -> Span {
         self.extra + self.surge_since.iter().map(|(_, since)| now.since(*since)).sum()
     }
 
-    /// One of its own events.
+    /// Handles a cloud event.
     pub fn step(&mut self, event: CloudEvent, ctx: &mut Ctx<'_>) {
         match event {
             CloudEvent::GoesOff(node) => {
@@ -274,7 +280,8 @@ impl Cloud {
         }
     }
 
-    /// The machine time of a surge ends with the machine, or, once a group has shrunk, with any that it was grown by.
+    /// Stops counting surge time when `node` powers off: its own or, if its group shrank, that of an instance added to
+    /// the group.
     fn surge_ends(&mut self, node: NodeId, ctx: &Ctx<'_>) {
         let pool = self.instances[node].pool;
         let own = self.surge_since.iter().position(|(surged, _)| *surged == node);
@@ -290,12 +297,12 @@ impl Cloud {
         }
     }
 
-    /// A machine was added that its group was grown by.
+    /// Starts counting surge time for an instance that was added by scaling out.
     pub fn surged(&mut self, node: NodeId, ctx: &Ctx<'_>) {
         self.surge_since.push((node, ctx.now));
     }
 
-    /// A machine was added for a group; it boots (a master's also waits for its etcd volume).
+    /// Starts booting a newly launched instance. A control-plane instance also waits for its etcd volume.
     pub fn launched(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         ctx.note(Fact::MachineLaunched { node });
         self.flawed_from_birth(node);
@@ -306,7 +313,7 @@ impl Cloud {
         }
     }
 
-    /// A machine gets power (again) and boots.
+    /// Powers an instance on and schedules the end of its boot.
     pub fn boots(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let spec = machine(self.instances[node].pool, ctx);
         let mut wait = spec.boot.sample(&mut ctx.draw(Purpose::Boot, self.names[node], 0));
@@ -319,7 +326,7 @@ impl Cloud {
         }
     }
 
-    /// The order to launch one machine more for a group.
+    /// Requests an additional instance at `slot` of a node pool.
     pub fn grow(&mut self, pool: PoolId, slot: u32, ctx: &mut Ctx<'_>) {
         let name = Name::new("grown").part(pool.index() as u64).part(u64::from(slot));
         let wait = ctx.spec.pools[pool].machine.launch.sample(&mut ctx.draw(Purpose::Launch, name, ctx.now.nanos()));
@@ -327,7 +334,7 @@ impl Cloud {
         ctx.after(wait, Event::Cloud(CloudEvent::Grows { pool, slot }));
     }
 
-    /// The order to launch one master more.
+    /// Requests an additional control-plane instance at `slot`.
     pub fn grow_masters(&mut self, slot: u32, ctx: &mut Ctx<'_>) {
         let name = Name::new("grown-masters").part(u64::from(slot));
         let launch = ctx.spec.control_plane.machine.launch;
@@ -335,7 +342,7 @@ impl Cloud {
         ctx.after(wait, Event::Cloud(CloudEvent::GrowsMasters { slot }));
     }
 
-    /// The order to terminate a machine that nothing replaces.
+    /// Terminates an instance without replacing it.
     pub fn retire(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let instance = &mut self.instances[node];
         if instance.running {
@@ -348,7 +355,8 @@ impl Cloud {
         }
     }
 
-    /// The order to restart a machine: as it is, or wiped at its group's template.
+    /// Reboots an instance. If `wiped`, its disk is erased, and a worker gets the version of its pool's current
+    /// template.
     pub fn restart(&mut self, node: NodeId, wiped: bool, ctx: &mut Ctx<'_>) {
         let instance = &mut self.instances[node];
         if !instance.running {
@@ -362,8 +370,8 @@ impl Cloud {
         self.shuts_down(node, Some(wiped), ctx);
     }
 
-    /// The kubelet's inhibitor lock delays the shutdown until its pods have stopped, for so long at most.
-    /// Source: `pkg/kubelet/nodeshutdown/nodeshutdown_manager_linux.go`.
+    /// Begins graceful node shutdown: the kubelet's inhibitor lock delays the shutdown until its pods have stopped or
+    /// `shutdown_grace` expires. Source: `pkg/kubelet/nodeshutdown/nodeshutdown_manager_linux.go`.
     fn shuts_down(&mut self, node: NodeId, again: Option<bool>, ctx: &mut Ctx<'_>) {
         self.stopping.push((node, again));
         let grace = machine(self.instances[node].pool, ctx).shutdown_grace;
@@ -374,7 +382,8 @@ impl Cloud {
         ctx.after(grace, Event::Cloud(CloudEvent::PodsLate(node)));
     }
 
-    /// Nothing keeps a machine that was told to stop any longer; without effect on others.
+    /// Ends an instance's wait for its pods and proceeds with the shutdown. Does nothing if the instance is not
+    /// waiting.
     pub fn stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(place) = self.stopping.iter().position(|(other, _)| *other == node) else { return };
         let (_, again) = self.stopping.swap_remove(place);
@@ -391,7 +400,7 @@ impl Cloud {
         ctx.after(lasts, Event::Cloud(off));
     }
 
-    /// A machine that restarts boots again; its volumes are still attached.
+    /// Boots an instance again after a reboot. Its volumes are still attached.
     pub fn reboots(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let (name, boot) = (self.names[node], self.boots[node]);
         let wait =
@@ -402,7 +411,7 @@ impl Cloud {
         self.check_later(node, ctx);
     }
 
-    /// A machine has lost its power: a boot under way comes to nothing.
+    /// Records that an instance lost power, which cancels any boot in progress.
     pub fn power_off(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.stopping.retain(|(other, again)| *other != node || again.is_none());
         self.boots[node] += 1;
@@ -410,7 +419,7 @@ impl Cloud {
         self.check_later(node, ctx);
     }
 
-    /// The order to terminate a machine.
+    /// Terminates an instance. Unless it was detached, its node group launches a replacement once it is off.
     pub fn terminate(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         if !self.instances[node].running {
             return;
@@ -423,7 +432,7 @@ impl Cloud {
         self.shuts_down(node, None, ctx);
     }
 
-    /// The order to take a machine out of its group: the group launches another in its place, it serves on.
+    /// Detaches an instance from its node group. The group launches a replacement, and the instance keeps running.
     pub fn detach(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         if self.instances[node].detached || !self.instances[node].running {
             return;
@@ -437,7 +446,7 @@ impl Cloud {
     }
 }
 
-/// How the machines of a group start and stop.
+/// The instance settings of a node pool, or of the control plane if `pool` is `None`.
 fn machine<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a MachineSpec {
     let spec = ctx.spec;
     match pool {
@@ -446,7 +455,7 @@ fn machine<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a MachineSpec {
     }
 }
 
-/// How a group launches and keeps its machines.
+/// The node group settings of a node pool, or of the control plane if `pool` is `None`.
 fn group<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a NodeGroupSpec {
     let spec = ctx.spec;
     match pool {

@@ -1,8 +1,8 @@
-//! Groups that even out their zones by themselves: one machine more where two are missing, then one less where there are
-//! too many. Nobody is asked, no pod is evicted first.
+//! Automatic zone rebalancing. If two zones differ by two or more instances, a node group launches one in the smallest
+//! zone and then terminates one in the largest, without draining it.
 //!
-//! Sources: Amazon EC2 Auto Scaling, rebalancing activities (AZRebalance); aws/containers-roadmap issue 1453, where the
-//! machines too many went 21 s after the new ones were launched.
+//! Sources: Amazon EC2 Auto Scaling, rebalancing activities (AZRebalance); aws/containers-roadmap issue 1453, in which
+//! the surplus instances were terminated 21 s after the new ones were launched.
 
 use super::{Cloud, CloudEvent, CloudNotice, group};
 use crate::base::Span;
@@ -12,14 +12,15 @@ use crate::world::messages::event::Event;
 use crate::world::messages::reported::Instance;
 use crate::world::scale_in::leavers;
 
-/// From the moment on which a group could even out its zones until it does. rollproof's estimate: groups look every few
-/// minutes at most.
+/// Delay from when a node group can rebalance until it starts. Estimate: groups check at most every few minutes.
 const NOTICED: Span = Span::mins(1);
-/// From a launch until a machine of the fullest zone is terminated. Source: aws/containers-roadmap issue 1453.
+/// Delay from the rebalancing launch until an instance in the largest zone is terminated. Source:
+/// aws/containers-roadmap issue 1453.
 const BEFORE_LEAVING: Span = Span::secs(21);
 
 impl Cloud {
-    /// A group has another machine, or room for one: it may even out its zones.
+    /// Schedules zone rebalancing if the pool needs it. Called when the pool's instances or the available capacity
+    /// change.
     pub(super) fn may_rebalance(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         if !self.rebalancing.contains(&pool) && self.short_zone(pool, ctx).is_some() {
             self.rebalancing.push(pool);
@@ -27,7 +28,7 @@ impl Cloud {
         }
     }
 
-    /// A machine is launched where two are missing.
+    /// First rebalancing step: launches an instance in the zone that has the fewest.
     pub(super) fn rebalances(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         self.rebalancing.retain(|other| *other != pool);
         let Some(zone) = self.short_zone(pool, ctx) else { return };
@@ -41,7 +42,7 @@ impl Cloud {
         ctx.after(BEFORE_LEAVING, Event::Cloud(CloudEvent::EvensOut(pool)));
     }
 
-    /// A machine of the fullest zone is terminated.
+    /// Second rebalancing step: terminates an instance in the zone that has the most.
     pub(super) fn evens_out(&mut self, pool: PoolId, ctx: &mut Ctx<'_>) {
         let policy = ctx.spec.pools[pool].group.scale_in;
         for node in leavers(&self.instances, pool, policy, 1) {
@@ -50,7 +51,8 @@ impl Cloud {
         self.may_rebalance(pool, ctx);
     }
 
-    /// The zone with fewest machines of a complete group, if another has two more and it has room.
+    /// The zone to rebalance into: the one with the fewest instances, provided that the pool is at its desired size,
+    /// another zone has at least two more, and a launch there would succeed.
     fn short_zone(&self, pool: PoolId, ctx: &Ctx<'_>) -> Option<ZoneId> {
         if !group(Some(pool), ctx).rebalance {
             return None;

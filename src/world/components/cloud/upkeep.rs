@@ -1,5 +1,4 @@
-//! What becomes of machines after their launch: flaws they are born with, boots that hang, links that flap, and a
-//! group's own look at its machines' health.
+//! Instance health after launch: defective images, hanging boots, flapping network links and node group health checks.
 
 use super::{Cloud, CloudEvent, CloudNotice, Flaw, group};
 use crate::base::{Name, Span};
@@ -8,7 +7,7 @@ use crate::world::messages::effects::{Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::spec::HealthCheckKind;
 
-/// A link that goes down and up again.
+/// The state of a network link that repeatedly goes down and up.
 #[derive(Clone, Copy, Debug)]
 struct Flapping {
     node: NodeId,
@@ -18,23 +17,23 @@ struct Flapping {
     linked: bool,
 }
 
-/// The state of machines, as far as it is not as it should be.
+/// Active faults and boot state of instances.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Upkeep {
-    /// Flaws of what each group launches now.
+    /// The defect, if any, in each node group's current image.
     images: Vec<(Option<PoolId>, Flaw)>,
-    /// Machines with a flaw.
+    /// Instances launched from a defective image.
     flawed: Vec<(NodeId, Flaw)>,
-    /// Machines whose next boot hangs; whether one hangs now.
+    /// Instances with a hanging-boot fault. The flag is true if a boot is hanging now.
     hanging: Vec<(NodeId, bool)>,
     flapping: Vec<Flapping>,
     spells: u32,
-    /// Machines that have not booted, or not again.
+    /// Instances that are booting or powered off.
     down: Vec<NodeId>,
 }
 
 impl Upkeep {
-    /// A machine has booted, or it no longer runs.
+    /// Records that an instance has booted (`up`) or is down.
     pub(super) fn is_up(&mut self, node: NodeId, up: bool) {
         self.down.retain(|other| *other != node);
         if !up {
@@ -42,13 +41,13 @@ impl Upkeep {
         }
     }
 
-    /// A machine is off and does not come back.
+    /// Forgets a terminated instance.
     pub(super) fn gone(&mut self, node: NodeId) {
         self.down.retain(|other| *other != node);
         self.flawed.retain(|(other, _)| *other != node);
     }
 
-    /// A machine boots; whether it comes to an end.
+    /// Records that an instance starts booting. Returns whether the boot will complete.
     pub(super) fn begins_boot(&mut self, node: NodeId) -> bool {
         self.is_up(node, false);
         if self.flawed.contains(&(node, Flaw::NeverBoots)) {
@@ -63,7 +62,7 @@ impl Upkeep {
         }
     }
 
-    /// The next turn of a link that flaps.
+    /// Toggles a flapping link and schedules the next toggle.
     pub(super) fn flap(&mut self, node: NodeId, spell: u32, ctx: &mut Ctx<'_>) {
         let Some(at) = self.flapping.iter_mut().find(|at| at.node == node && at.spell == spell) else { return };
         at.linked = !at.linked;
@@ -73,7 +72,7 @@ impl Upkeep {
 }
 
 impl Cloud {
-    /// What a group launches from now on has a flaw, or no longer; machines that have it keep it.
+    /// Adds (`is`) or removes a defect in a node group's image. Instances already launched are unaffected.
     pub fn image_is_flawed(&mut self, pool: Option<PoolId>, flaw: Flaw, is: bool) {
         self.upkeep.images.retain(|(other, _)| *other != pool);
         if is {
@@ -81,19 +80,19 @@ impl Cloud {
         }
     }
 
-    /// A machine's flaw, if it has one.
+    /// The image defect that an instance was launched with, if any.
     pub fn flaw(&self, node: NodeId) -> Option<Flaw> {
         self.upkeep.flawed.iter().find(|(other, _)| *other == node).map(|(_, flaw)| *flaw)
     }
 
-    /// A machine just launched has the flaw of its group's image.
+    /// Gives a newly launched instance the defect of its node group's image, if any.
     pub(super) fn flawed_from_birth(&mut self, node: NodeId) {
         let pool = self.instances[node].pool;
         let flaw = self.upkeep.images.iter().find(|(other, _)| *other == pool).map(|(_, flaw)| *flaw);
         self.upkeep.flawed.extend(flaw.map(|flaw| (node, flaw)));
     }
 
-    /// A machine's boot hangs: the one under way, or else its next.
+    /// Makes an instance's current boot hang, or its next one if it is not booting.
     pub fn boot_hangs(&mut self, node: NodeId, powered: bool) {
         let boots = !powered && self.instances[node].running;
         if boots {
@@ -102,13 +101,13 @@ impl Cloud {
         self.upkeep.hanging.push((node, boots));
     }
 
-    /// A machine's stable name, and how often it was told to boot; nothing where its boot hangs, or there is no such machine.
+    /// An instance's stable name and boot sequence number. `None` if its boot is hanging or it does not exist.
     pub(crate) fn sound_boots(&self, node: NodeId) -> Option<(Name, u32)> {
         let boots = self.boots.get(node).filter(|_| !self.upkeep.hanging.contains(&(node, true)))?;
         Some((self.names[node], *boots))
     }
 
-    /// Somebody presses the button: a machine whose boot hangs boots anew.
+    /// Removes a hanging-boot fault. An instance that is hanging boots again.
     pub fn boot_is_mended(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(at) = self.upkeep.hanging.iter().position(|(other, _)| *other == node) else { return };
         let (_, hangs) = self.upkeep.hanging.remove(at);
@@ -117,7 +116,7 @@ impl Cloud {
         }
     }
 
-    /// A machine's link begins to flap.
+    /// Makes a node's network link flap, alternating between `down` and `up`.
     pub fn flaps(&mut self, node: NodeId, (down, up): (Span, Span), ctx: &mut Ctx<'_>) {
         self.settles(node, ctx);
         self.upkeep.spells += 1;
@@ -126,7 +125,7 @@ impl Cloud {
         self.upkeep.flap(node, spell, ctx);
     }
 
-    /// It flaps no longer.
+    /// Stops a node's link from flapping and leaves it up.
     pub fn settles(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         if let Some(at) = self.upkeep.flapping.iter().position(|at| at.node == node)
             && !self.upkeep.flapping.remove(at).linked
@@ -135,11 +134,11 @@ impl Cloud {
         }
     }
 
-    /// A group that looks after its machines will look at this one.
+    /// Schedules the node group's health check of an instance, if the group has one.
     ///
-    /// What it asks is the cloud's: whether the machine has booted. It knows nothing of kubelets. Source: Amazon EC2
-    /// Auto Scaling, "Health checks for instances": a grace period after the launch, then status checks of the
-    /// instance; an unhealthy instance is terminated and replaced.
+    /// The check only tests whether the instance has booted, not whether its kubelet works. Source: Amazon EC2 Auto
+    /// Scaling, "Health checks for instances": a grace period after the launch, then status checks of the instance; an
+    /// unhealthy instance is terminated and replaced.
     pub(super) fn check_later(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let asked = group(self.instances[node].pool, ctx);
         let after = match asked.health_check {
@@ -149,7 +148,7 @@ impl Cloud {
         ctx.after(after, Event::Cloud(CloudEvent::Checks(node)));
     }
 
-    /// The look: a machine that is not up is terminated, and its group launches another.
+    /// Runs the health check: terminates an instance that is not up, so that its node group replaces it.
     pub(super) fn check(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         if self.instances[node].running && self.upkeep.down.contains(&node) {
             self.terminate(node, ctx);
