@@ -1,13 +1,13 @@
-//! Where a pod's volume lets it run.
+//! The constraint that a pod's volume puts on its placement.
 //!
-//! Source: `pkg/scheduler/framework/plugins/volumebinding`: the node affinity of the volume, of a zone or of one host.
+//! Source: `pkg/scheduler/framework/plugins/volumebinding`: the volume's node affinity, to a zone or to one node.
 
 use super::record::Machine;
 use super::unschedulable::Filter;
 use crate::world::ids::{NodeId, PodId, ZoneId};
 use crate::world::messages::effects::Ctx;
 
-/// The place of a pod's volume, as far as it was made.
+/// The zone or node that a pod's volume is tied to. Empty if no volume has been provisioned.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Bound {
     pub(super) zone: Option<ZoneId>,
@@ -15,18 +15,18 @@ pub(super) struct Bound {
 }
 
 impl Bound {
-    /// Of a pod that is to be scheduled.
+    /// Looks up the volume constraint of a pod that is about to be scheduled.
     pub(super) fn of(pod: PodId, ctx: &Ctx<'_>) -> Bound {
         let zone = ctx.store.volume_of(pod).and_then(|volume| ctx.store.volume(volume).zone);
         Bound { zone, node: ctx.store.local_volume(pod).map(|volume| volume.node) }
     }
 
-    /// Every node will do.
+    /// Whether the volume allows every node.
     pub(super) fn is_free(self) -> bool {
         self == Bound::default()
     }
 
-    /// Why a node will not.
+    /// The filter that rejects `node` because of the volume, if any.
     pub(super) fn rules_out(self, node: NodeId, machine: &Machine) -> Option<Filter> {
         if self.zone.is_some_and(|zone| zone != machine.site.zone) {
             Some(Filter::VolumeZone)

@@ -1,7 +1,7 @@
-//! The scheduler's cache: what stands on each node, pods it has assumed included, in dense records.
+//! The scheduler's cache: the pods on each node, including assumed pods, in compact records.
 //!
-//! Source: `pkg/scheduler/internal/cache/cache.go`, `node_tree.go`. A terminating pod keeps its resources and its place
-//! in affinity until it is gone; topology spread no longer counts it (`podtopologyspread/common.go`).
+//! Source: `pkg/scheduler/internal/cache/cache.go`, `node_tree.go`. A terminating pod counts for resources and affinity
+//! until it is removed, but not for topology spread (`podtopologyspread/common.go`).
 
 use super::classes::{Class, Classes};
 use super::order::Order;
@@ -12,23 +12,24 @@ use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::store::{NodeObject, Phase, PodObject};
 
-/// How the cache holds a pod.
+/// A pod's entry in the scheduler's cache.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Held {
     node: Option<NodeId>,
     live: bool,
-    /// Placed by this scheduler, and not yet heard of as bound.
+    /// Whether this scheduler has placed the pod but not yet observed the binding.
     assumed: bool,
 }
 
-/// The same in 4 bytes: there is one for each pod that ever was. From the top: live, assumed, the node's id.
+/// A `Held` packed into 4 bytes, because there is one for every pod ever created. From the highest bit: live, assumed,
+/// node id.
 #[derive(Clone, Copy, Debug)]
 struct Packed(u32);
 
 impl Packed {
     const LIVE: u32 = 1 << 31;
     const ASSUMED: u32 = 1 << 30;
-    /// Marks no node; there are fewer machines in a run.
+    /// Sentinel for "no node". No run has this many nodes.
     const NO_NODE: u32 = Packed::ASSUMED - 1;
 
     fn of(held: Held) -> Packed {
@@ -46,7 +47,7 @@ impl Packed {
     }
 }
 
-/// The cache.
+/// The scheduler's view of nodes and pods.
 #[derive(Clone, Debug)]
 pub(super) struct Cache {
     pub(super) nodes: Vec<Record>,
@@ -57,7 +58,7 @@ pub(super) struct Cache {
 }
 
 impl Cache {
-    /// Nothing heard yet, of a scheduler that gives tainted nodes this weight.
+    /// Creates an empty cache. `taint_weight` is the weight of the PreferNoSchedule score.
     pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> Cache {
         Cache {
             nodes: Vec::new(),
@@ -67,16 +68,16 @@ impl Cache {
             classes: Classes::new(ctx, taint_weight),
         }
     }
-    /// Where an app's pods stand.
+    /// A workload's pod counts by node and zone.
     pub(super) fn spots(&self, app: AppId) -> &Spots {
         &self.spots[app]
     }
-    /// Where a pod stands, assumed or bound.
+    /// The node that a pod is assumed on or bound to.
     pub(super) fn node_of(&self, pod: PodId) -> Option<NodeId> {
         self.held.get(pod).and_then(|held| held.held().node)
     }
 
-    /// Takes in machines that are new.
+    /// Adds empty records for the instances that the cache does not have yet.
     pub(super) fn learn(&mut self, machines: &IdVec<NodeId, Machine>) {
         let known = self.nodes.len();
         if known < machines.len() {
@@ -84,7 +85,7 @@ impl Cache {
         }
     }
 
-    /// Takes a Node object into the cache; whether anything that matters to placement has changed.
+    /// Updates the cache from a Node object. Returns whether anything relevant to scheduling changed.
     pub(super) fn absorb_node(&mut self, node: NodeId, object: &NodeObject, machines: &IdVec<NodeId, Machine>) -> bool {
         let record = &mut self.nodes[node.index()];
         let old = (record.exists, record.cordoned, record.tainted, record.avoided);
@@ -118,11 +119,11 @@ impl Cache {
         let is_recounted = node.is_some() && (old.assumed || old != new);
         old.node.is_some() && node.is_none() || is_recounted && ctx.store.layout().app(object.app).is_awaited
     }
-    /// Places a pod before the API knows.
+    /// Assumes that a pod is on `node`, before the binding is written to the API.
     pub(super) fn assume(&mut self, pod: PodId, app: AppId, node: NodeId, ctx: &Ctx<'_>) {
         self.hold(pod, app, Held { node: Some(node), live: true, assumed: true }, ctx);
     }
-    /// Takes an assumption back; whether there was one.
+    /// Reverts an assumed placement. Returns whether the pod was assumed.
     pub(super) fn forget(&mut self, pod: PodId, app: AppId, ctx: &Ctx<'_>) -> bool {
         let assumed = self.held(pod).assumed;
         if assumed {
@@ -131,7 +132,7 @@ impl Cache {
         assumed
     }
 
-    /// Counts room on nodes as taken (millicores, MiB, a pod each), until it is released.
+    /// Reserves capacity for one pod per (node, millicores, MiB) entry, until `release` is called.
     pub(super) fn take(&mut self, held: &[(NodeId, u32, u32)]) {
         for (node, cpu, memory) in held {
             let record = &mut self.nodes[node.index()];
@@ -139,7 +140,7 @@ impl Cache {
             self.classes.node_changed(*node);
         }
     }
-    /// Takes that back.
+    /// Releases the capacity that `take` reserved.
     pub(super) fn release(&mut self, held: &[(NodeId, u32, u32)]) {
         for (node, cpu, memory) in held {
             let record = &mut self.nodes[node.index()];
@@ -148,11 +149,11 @@ impl Cache {
         }
     }
 
-    /// Looks up what all nodes are to an app's pods now.
+    /// Refreshes the cached feasibility and scores of all nodes for a workload's pods.
     pub(super) fn look(&mut self, app: AppId, machines: &IdVec<NodeId, Machine>, ctx: &Ctx<'_>) {
         self.classes.look(app, &self.nodes, machines, ctx);
     }
-    /// What all nodes were to an app's pods when that was last looked up.
+    /// The node feasibility and scores for a workload's pods, as of the last `look`.
     pub(super) fn class(&self, app: AppId) -> &Class {
         self.classes.of(app)
     }

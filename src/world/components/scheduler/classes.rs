@@ -1,5 +1,5 @@
-//! Pods that ask for the same: which nodes have room for one more, and what they score with it but for spread. Looked up
-//! again where a node has changed.
+//! Caches node feasibility and scores, excluding topology spread, for each class of pods with the same requests and
+//! node constraints. Only changed nodes are rescored.
 
 use std::collections::BTreeMap;
 
@@ -11,34 +11,34 @@ use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::AppSpec;
 
-/// A score of one plugin. Source: `framework.MaxNodeScore`.
+/// Maximum score of one plugin. Source: `framework.MaxNodeScore`.
 pub(super) const SCORE_MAX: i64 = 100;
-/// Nodes that debug builds look up anew for every pod, to compare: all of a small cluster, of a large one these in turn.
+/// Number of nodes that debug builds rescore for each pod to verify the cache. Larger clusters are checked in rotation.
 const CHECKED: usize = 64;
 
-/// Apps by what their pods ask for.
+/// Workloads grouped into classes by their pods' resource requests and node constraints.
 #[derive(Clone, Debug)]
 pub(super) struct Classes {
     classes: Vec<Class>,
     of_app: IdVec<AppId, usize>,
-    /// Weight of the score for nodes that are no better avoided.
+    /// Weight of the score that favours nodes without a PreferNoSchedule taint.
     taint_weight: i32,
-    /// Counts the looks, for whose turn it is to be compared.
+    /// Counts calls to `look`, to rotate the nodes that debug builds verify.
     looks: usize,
 }
 
-/// What all nodes are to pods that ask for the same.
+/// Cached node feasibility and scores for one class of equivalent pods.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Class {
-    /// By word of nodes: what they score with such a pod more.
+    /// Each node's score with one more pod of this class, in blocks of 64 nodes.
     scores: Vec<Scores>,
-    /// Nodes that have changed since they were scored, and the same as a set.
+    /// Nodes that changed since they were scored. `is_stale` holds the same nodes as a set.
     stale: Vec<NodeId>,
     is_stale: IdSet<NodeId>,
 }
 
 impl Classes {
-    /// Of these apps, no node known yet.
+    /// Groups the scenario's workloads into classes. No node is scored yet.
     pub(super) fn new(ctx: &Ctx<'_>, taint_weight: i32) -> Classes {
         let mut known = BTreeMap::new();
         let mut of_app = IdVec::new();
@@ -51,7 +51,7 @@ impl Classes {
         Classes { classes, of_app, taint_weight, looks: 0 }
     }
 
-    /// A node is another than it was.
+    /// Marks a node's score as stale in every class.
     pub(super) fn node_changed(&mut self, node: NodeId) {
         for class in self.classes.iter_mut().filter(|class| !class.is_stale.contains(node)) {
             class.is_stale.set(node, true);
@@ -59,12 +59,12 @@ impl Classes {
         }
     }
 
-    /// What all nodes were to an app's pods when that was last looked up.
+    /// The node feasibility and scores for a workload's pods, as of the last `look`.
     pub(super) fn of(&self, app: AppId) -> &Class {
         &self.classes[self.of_app[app]]
     }
 
-    /// Looks up what all nodes are to an app's pods now.
+    /// Rescores the stale nodes of a workload's class.
     pub(super) fn look(&mut self, app: AppId, nodes: &[Record], machines: &IdVec<NodeId, Machine>, ctx: &Ctx<'_>) {
         let (asked, layout) = (&ctx.spec.apps[app], ctx.store.layout());
         let anew = |node: NodeId| {
@@ -100,7 +100,7 @@ impl Classes {
 }
 
 impl Class {
-    /// What the nodes of a word score.
+    /// The scores of the 64 nodes in block `word`.
     pub(super) fn scores(&self, word: usize) -> &Scores {
         &self.scores[word]
     }
@@ -118,8 +118,8 @@ fn free_share((requested, capacity): (i64, i64)) -> i64 {
     if capacity == 0 || requested > capacity { 0 } else { (capacity - requested) * SCORE_MAX / capacity }
 }
 
-/// 100 where CPU and memory are used to the same share, in whole percents of the difference rounded up.
-/// Source: `noderesources/balanced_allocation.go`.
+/// Scores 100 if CPU and memory utilisation are equal, minus their difference in percentage points, rounded up. Source:
+/// `noderesources/balanced_allocation.go`.
 fn balance((cpu, cpus): (i64, i64), (memory, memories): (i64, i64)) -> i64 {
     if cpu >= cpus || memory >= memories {
         return 0;

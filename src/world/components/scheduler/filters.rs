@@ -99,8 +99,8 @@ pub(super) fn short_of_room(app: AppId, volume: Bound, snapshot: Snapshot<'_>, c
     snapshot.hosts().filter(suits).collect()
 }
 
-/// A DaemonSet's pod: its node affinity leaves one node, whose cordon and taints it tolerates.
-/// Source: `pkg/controller/daemon/util/daemonset_util.go` `ReplaceDaemonSetPodNodeNameNodeAffinity`,
+/// Checks whether a DaemonSet pod fits on its node. Its node affinity allows only that node, whose cordon and taints it
+/// tolerates. Source: `pkg/controller/daemon/util/daemonset_util.go` `ReplaceDaemonSetPodNodeNameNodeAffinity`,
 /// `AddOrUpdateDaemonPodTolerations`.
 pub(super) fn on_its_node(
     app: AppId,

@@ -1,4 +1,4 @@
-//! A scheduler's process while it leads: its cache, its queue, and the pod whose cycle runs.
+//! The leading scheduler: its cache, its queue and its current scheduling cycle.
 
 use std::collections::BTreeMap;
 
@@ -20,10 +20,10 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::{Change, PodObject, Revision, Touched};
 
-/// The kind of a binding's token.
+/// The request kind that marks a reply token as belonging to a pod binding.
 pub(super) const BIND: u32 = 1;
 
-/// A leading scheduler, or the one that builds the start of a run.
+/// A scheduler that is the leader, or the one that places the initial pods before a run.
 #[derive(Clone, Debug)]
 pub(super) struct Scheduler {
     master: MasterId,
@@ -34,16 +34,16 @@ pub(super) struct Scheduler {
     cache: Cache,
     placing: Placing,
     queue: Queue,
-    /// Pods that pods of less priority were deleted for, and the node where they will find room.
+    /// Pods that preempted lower-priority pods, each with its nominated node.
     nominated: Vec<(PodId, NodeId)>,
-    /// Why pods found no node when they were last tried.
+    /// Why each Pending pod's last scheduling attempt failed.
     pending: BTreeMap<PodId, Unschedulable>,
-    /// The pod in its cycle, its attempt, and when the cycle ends.
+    /// The current scheduling cycle: its pod, attempt number and end time.
     cycle: Option<(PodId, u32, Time)>,
 }
 
 impl Scheduler {
-    /// A process that knows nothing yet.
+    /// Creates a scheduler with an empty cache and queue.
     pub(super) fn new(
         (master, client): (MasterId, ClientId),
         incarnation: u32,
@@ -65,7 +65,7 @@ impl Scheduler {
         }
     }
 
-    /// Reads everything as of `at`; pods without a node are queued where `queues` says so.
+    /// Lists all nodes and pods as of revision `at`. If `queues`, unbound pods are queued for scheduling.
     pub(super) fn list(&mut self, at: Revision, queues: bool, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         self.cursor = at;
         self.cache.learn(machines);
@@ -85,7 +85,8 @@ impl Scheduler {
         }
     }
 
-    /// Its watch has moved; the start of a run is built without a queue.
+    /// Applies the watch events between `from` and `to`. `queues` is false while the initial pods are placed, which
+    /// needs no queue.
     pub(super) fn heard(
         &mut self,
         from: Revision,
@@ -131,7 +132,7 @@ impl Scheduler {
         }
     }
 
-    /// Decides for one pod and assumes the decision.
+    /// Picks a node for a pod and assumes the pod on it.
     pub(super) fn place(
         &mut self,
         pod: PodId,
@@ -148,7 +149,7 @@ impl Scheduler {
         Ok(node)
     }
 
-    /// The node where it has made room, if that takes it; else any.
+    /// Finds a node for a pod: its nominated node if the pod fits there, otherwise the best feasible node.
     fn find(
         &mut self,
         pod: PodId,
@@ -180,8 +181,8 @@ impl Scheduler {
         }
     }
 
-    /// Room that was made for others of no less priority counts as taken.
-    /// Source: `RunFilterPluginsWithNominatedPods` of `pkg/scheduler/framework/runtime/framework.go`.
+    /// Reserves capacity for other nominated pods of equal or higher priority, and returns the reservations. Source:
+    /// `RunFilterPluginsWithNominatedPods` of `pkg/scheduler/framework/runtime/framework.go`.
     fn hold_nominated(&mut self, pod: PodId, ctx: &Ctx<'_>) -> Vec<(NodeId, u32, u32)> {
         let priority = |pod: PodId| ctx.spec.apps[ctx.store.pods().app(pod)].priority;
         let others = self.nominated.iter().filter(|(other, _)| *other != pod && priority(*other) >= priority(pod));
@@ -195,12 +196,12 @@ impl Scheduler {
         held
     }
 
-    /// Why a pod that waits found no node.
+    /// Why a Pending pod's last scheduling attempt failed.
     pub(super) fn why_pending(&self, pod: PodId) -> Option<Unschedulable> {
         self.pending.get(&pod).copied()
     }
 
-    /// A scheduling cycle ends: the pod is bound, or put back.
+    /// Ends the current scheduling cycle: binds the pod, or tries preemption and requeues it.
     pub(super) fn end_cycle(&mut self, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         let Some((pod, attempt, at)) = self.cycle else { return };
         if at != ctx.now {
@@ -224,7 +225,7 @@ impl Scheduler {
         self.next_cycle(ctx);
     }
 
-    /// The API's answer to a binding. After a failure the pod's place is free again, and it is tried anew.
+    /// Handles the API's response to a binding. On failure, releases the assumed placement and requeues the pod.
     pub(super) fn bound(&mut self, pod: PodId, result: Outcome, ctx: &mut Ctx<'_>) {
         let app = ctx.store.pods().app(pod);
         if result.is_err() && self.cache.forget(pod, app, ctx) {
@@ -232,13 +233,13 @@ impl Scheduler {
         }
     }
 
-    /// A pod's back-off, or its longest stay among the unschedulable, is over.
+    /// Reactivates a pod whose back-off, or maximum time in the unschedulable queue, has expired.
     pub(super) fn flush(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         self.queue.flush(pod, ctx.now);
         self.next_cycle(ctx);
     }
 
-    /// Deletes pods of less priority where that makes room, and keeps the room for this one.
+    /// Preempts lower-priority pods if that lets `pod` fit, and nominates their node for it.
     fn preempt(&mut self, pod: PodId, attempt: u32, machines: &IdVec<NodeId, Machine>, ctx: &mut Ctx<'_>) {
         let known = self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node);
         let nodes = |cache: &Cache, app| match ctx.store.daemon_node(pod, ctx.spec) {
@@ -288,7 +289,8 @@ impl Scheduler {
         }
     }
 
-    /// Begins the next cycle if none runs. Cycles are serial; bindings are written beside them.
+    /// Starts the next scheduling cycle unless one is running. Cycles are serial, but bindings are written
+    /// asynchronously.
     pub(super) fn next_cycle(&mut self, ctx: &mut Ctx<'_>) {
         if self.cycle.is_some() {
             return;

@@ -1,6 +1,6 @@
-//! Schedulers: one on each master, one of them leading.
+//! kube-scheduler: one replica per control-plane node, of which one is the leader.
 //!
-//! Standbys' caches are warm: a new leader goes on with the store as its watch has heard it.
+//! Standby replicas keep their caches warm, so a new leader continues from the revision that its watch has reached.
 
 mod bound;
 mod cache;
@@ -30,30 +30,30 @@ use leading::{BIND, Scheduler};
 use record::Machine;
 pub use unschedulable::{Filter, Unschedulable};
 
-/// Inside a scheduler.
+/// A scheduler event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SchedulerEvent {
-    /// The API's answer to a request.
+    /// An API response arrives.
     Answer {
-        /// The master.
+        /// The control-plane node of the scheduler that sent the request.
         master: MasterId,
-        /// The token it gave.
+        /// The token that the scheduler attached to the request.
         token: u32,
-        /// How it went.
+        /// The result of the request.
         result: Outcome,
     },
-    /// Leader election.
+    /// A leader election event.
     Lease(LeaseEvent),
     /// The scheduling cycle of a pod ends with a decision.
     CycleEnds {
-        /// The leader.
+        /// The leading scheduler's control-plane node.
         master: MasterId,
     },
-    /// A waiting pod may be tried again.
+    /// A pod in the back-off or unschedulable queue is due for another attempt.
     Flush {
-        /// The leader.
+        /// The leading scheduler's control-plane node.
         master: MasterId,
-        /// The pod.
+        /// The pod to retry.
         pod: PodId,
     },
 }
@@ -65,12 +65,12 @@ pub struct Schedulers {
     clients: Vec<ClientId>,
     machines: IdVec<NodeId, Machine>,
     leading: IdVec<MasterId, Option<Box<Scheduler>>>,
-    /// Builds the start of a run.
+    /// The scheduler that places the initial pods before the run starts.
     builder: Option<Box<Scheduler>>,
 }
 
 impl Schedulers {
-    /// One on each master, none running yet. `clients` are their API clients, by master.
+    /// Creates one scheduler per control-plane node, none running yet. `clients` are their API clients, in node order.
     pub fn new(clients: Vec<ClientId>) -> Schedulers {
         Schedulers {
             election: Election::new(Component::Scheduler, clients.clone()),
@@ -81,14 +81,15 @@ impl Schedulers {
         }
     }
 
-    /// One on a new master.
+    /// Adds the scheduler of a new control-plane node.
     pub fn add_master(&mut self, client: ClientId) {
         self.clients.push(client);
         self.leading.push(None);
         self.election.add(client);
     }
 
-    /// A machine, in order of its id; its Node object may not exist yet. `pool` of `None` is a master.
+    /// Adds an instance, which may not have a Node object yet. Instances must be added in id order. A `pool` of `None`
+    /// is the control plane.
     pub fn add_node(&mut self, node: NodeId, _name: Name, pool: Option<PoolId>, zone: u32, ctx: &mut Ctx<'_>) {
         debug_assert_eq!(
             node.index(),
@@ -99,12 +100,12 @@ impl Schedulers {
         self.machines.push(Machine { site, capacity: ctx.store.layout().capacity(ctx.spec, site) });
     }
 
-    /// Whether this master's process runs, leading or not.
+    /// Whether a control-plane node's scheduler is running, as leader or standby.
     pub fn is_running(&self, master: MasterId) -> bool {
         self.election.is_running(master)
     }
 
-    /// Before the start of a run: reads the nodes as the store has them, for [`Schedulers::place`].
+    /// Loads the nodes from the store before a run starts, in preparation for [`Schedulers::place`].
     pub fn prepare(&mut self, ctx: &mut Ctx<'_>) {
         let behaviour = Behaviour::of(ctx.spec.control_plane.from);
         let mut scheduler = Scheduler::new((MasterId(0), ClientId(0)), 0, behaviour, ctx);
@@ -112,11 +113,11 @@ impl Schedulers {
         self.builder = Some(Box::new(scheduler));
     }
 
-    /// Decides, at once and for the start of a run, which node a pod goes to, as the store stands now; the decision
-    /// counts for the next. The caller binds.
+    /// Picks a node for an initial pod immediately, from the current store. Later calls take this placement into
+    /// account. The caller must bind the pod.
     ///
     /// # Errors
-    /// How many nodes each filter ruled out, if no node can take it.
+    /// If no node fits, how many nodes each filter rejected.
     pub fn place(&mut self, pod: PodId, ctx: &mut Ctx<'_>) -> Result<NodeId, Unschedulable> {
         if self.builder.is_none() {
             self.prepare(ctx);
@@ -127,25 +128,25 @@ impl Schedulers {
         scheduler.place(pod, 0, machines, ctx)
     }
 
-    /// The start of a run: all run, `leader` leads with its caches filled; pods are placed already. The lease
-    /// has been given to its incarnation 0.
+    /// Starts all schedulers at the beginning of a run, with `leader` leading and its cache filled. The initial pods
+    /// must already be placed, and the leader's incarnation 0 must hold the lease.
     pub fn begin(&mut self, leader: MasterId, ctx: &mut Ctx<'_>) {
         self.builder = None;
         self.election.begin(leader, ctx);
         self.lead(leader, ctx.store.revision(), ctx);
     }
 
-    /// The master whose process leads, if any.
+    /// The control-plane node whose scheduler is the leader, if any.
     pub fn leader(&self) -> Option<MasterId> {
         self.election.leader()
     }
 
-    /// Why a pod that waits found no node when it was last tried, as the leader knows.
+    /// Why a Pending pod's last scheduling attempt failed, according to the leader.
     pub fn why_pending(&self, pod: PodId) -> Option<Unschedulable> {
         self.leading.iter().flatten().find_map(|scheduler| scheduler.why_pending(pod))
     }
 
-    /// One of their own events.
+    /// Handles a scheduler event.
     pub fn step(&mut self, event: SchedulerEvent, ctx: &mut Ctx<'_>) {
         match event {
             SchedulerEvent::Answer { master, token, result } => {
@@ -176,33 +177,33 @@ impl Schedulers {
         }
     }
 
-    /// The watch of this master's process has moved. Only the leader's is delivered.
+    /// Delivers the watch events between `from` and `to` to a scheduler. Only the leader processes them.
     pub fn heard(&mut self, master: MasterId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
         if let Some(scheduler) = &mut self.leading[master] {
             scheduler.heard(from, to, true, &self.machines, ctx);
         }
     }
-    /// Everything is listed anew, at this revision.
+    /// Makes a leading scheduler relist all objects at revision `at`.
     pub fn listed(&mut self, master: MasterId, at: Revision, ctx: &mut Ctx<'_>) {
         if let Some(scheduler) = &mut self.leading[master] {
             scheduler.list(at, true, &self.machines, ctx);
             scheduler.next_cycle(ctx);
         }
     }
-    /// The process's writes are stored again, or no longer.
+    /// Records whether the API currently stores a scheduler's writes, which determines whether it can renew its lease.
     pub fn served(&mut self, master: MasterId, served: bool, ctx: &mut Ctx<'_>) {
         self.election.served(master, served, ctx);
     }
-    /// The clock of this master's machine runs at another pace, in percent of time.
+    /// Sets a control-plane node's clock rate, as a percentage of the true rate.
     pub fn set_pace(&mut self, master: MasterId, pace: u32) {
         self.election.set_pace(master, pace);
     }
-    /// The process gets a signal.
+    /// Sends a signal to a control-plane node's scheduler.
     pub fn signal(&mut self, master: MasterId, signal: Signal, ctx: &mut Ctx<'_>) {
         let turn = self.election.signal(master, signal, ctx);
         self.turn(turn, ctx);
     }
-    /// The process starts.
+    /// Starts a control-plane node's scheduler at `version`.
     pub fn start(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
         self.election.start(master, version, ctx);
     }

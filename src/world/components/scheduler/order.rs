@@ -1,7 +1,7 @@
-//! The order in which nodes are searched: zones in turn, one node each, until all are listed.
+//! The order in which the scheduler searches nodes: round-robin over zones, one node from each.
 //!
-//! Source: `pkg/scheduler/internal/cache/node_tree.go`, `list`. Within a zone nodes stand by their ids, so that a part of the
-//! order is a range of ids in each zone, and is gone through 64 ids at a time.
+//! Source: `pkg/scheduler/internal/cache/node_tree.go`, `list`. Nodes within a zone are sorted by id. Any range of the
+//! order is therefore one id range per zone, which can be processed 64 ids at a time.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -10,7 +10,7 @@ use crate::base::id_set::{bit_of, ids_of};
 use crate::base::{IdSet, IdVec};
 use crate::world::ids::{NodeId, ZoneId};
 
-/// The nodes that exist.
+/// The existing nodes, in the scheduler's search order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Order {
     zones: IdVec<ZoneId, Zone>,
@@ -19,12 +19,12 @@ pub(super) struct Order {
 
 #[derive(Clone, Debug, Default)]
 struct Zone {
-    /// By their turn.
+    /// The zone's nodes, sorted by id.
     nodes: Vec<NodeId>,
     set: IdSet<NodeId>,
 }
 
-/// Nodes of one zone, as bits of a word of ids.
+/// A set of nodes in one zone, as a bitmask over the 64 ids of block `word`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stretch {
     pub(super) zone: ZoneId,
@@ -46,12 +46,12 @@ impl Order {
         self.len
     }
 
-    /// How many zones there are, those that have lost all their nodes included.
+    /// The number of zones, including those that no longer have nodes.
     pub(super) fn zones(&self) -> usize {
         self.zones.len()
     }
 
-    /// A node comes, or goes.
+    /// Adds a node to the order if `exists`, and removes it otherwise.
     pub(super) fn set(&mut self, node: NodeId, zone: ZoneId, exists: bool) {
         let Zone { nodes, set } = self.zones.entry(zone, Zone::default());
         set.set(node, exists);
@@ -63,13 +63,13 @@ impl Order {
         self.len = self.sizes().sum();
     }
 
-    /// All nodes, one by one.
+    /// Iterates over all nodes in search order.
     pub(super) fn nodes(&self) -> impl Iterator<Item = NodeId> {
         let turns = 0..self.sizes().max().unwrap_or(0);
         turns.flat_map(|turn| self.zones.iter().filter_map(move |zone| zone.nodes.get(turn).copied()))
     }
 
-    /// Tells the nodes at these places: zone by zone, each in its order.
+    /// Calls `tell` with the nodes at positions `places` of the search order, zone by zone and in id order.
     #[inline]
     pub(super) fn stretches(&self, places: Range<usize>, mut tell: impl FnMut(Stretch)) {
         let (from, to) = (self.turn_at(places.start), self.turn_at(places.end));
@@ -86,14 +86,14 @@ impl Order {
         }
     }
 
-    /// Whose turn a place is: which node of which zone.
+    /// Converts a position in the search order to its round (the node's index within its zone) and zone.
     fn turn_at(&self, place: usize) -> (usize, ZoneId) {
         if place == 0 || place >= self.len {
             return (place, ZoneId(0));
         }
         let (mut turn, mut left) = (0, place);
         loop {
-            // As long as no zone runs out of nodes, each round is as long as this one.
+            // Rounds have the same length until a zone runs out of nodes.
             let longer = self.sizes().filter(|size| *size > turn);
             let (round, until) = longer.fold((0, usize::MAX), |(round, until), size| (round + 1, until.min(size)));
             if left < round * (until - turn) {
@@ -104,7 +104,7 @@ impl Order {
         }
     }
 
-    /// The one of these nodes that a search from `start` comes to after so many others; `lot` says that of their number.
+    /// Picks the n-th node of `among` in search order from `start`, where `lot` maps the number of candidates to n.
     pub(super) fn pick(
         &self,
         among: &mut Vec<Stretch>,
@@ -122,7 +122,7 @@ impl Order {
         let all: usize = among.iter().map(|some| some.len()).sum();
         let mut left = if all > 1 { (count(among, self.turn_at(start)) + lot(all)) % all } else { 0 };
         while among.len() > 1 {
-            // They are parted at the node in the middle of one zone, and only one side is kept.
+            // Quickselect: partition the candidates around the middle node of one zone, and keep one side.
             let of_zone = || (0..among.len()).filter(|place| among[*place].zone == among[0].zone);
             let half = of_zone().nth(of_zone().count() / 2)?;
             let middle = among[half];
@@ -143,7 +143,7 @@ impl Order {
         among.first()?.nodes().nth(left)
     }
 
-    /// Those of a stretch that come before this turn, as bits.
+    /// The bitmask of the nodes in `some` that precede the given (round, zone) in search order.
     #[inline]
     fn before(&self, some: Stretch, (turn, next): (usize, ZoneId)) -> u64 {
         let Some(first) = self.zones[some.zone].nodes.get(turn + usize::from(some.zone < next)) else {

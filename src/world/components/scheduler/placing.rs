@@ -1,4 +1,4 @@
-//! One decision: which node takes a pod. Filters, then scores.
+//! One scheduling decision: filters the nodes, scores the feasible ones and picks the best.
 //!
 //! Source: `pkg/scheduler/core/generic_scheduler.go` (1.20), plugins under `pkg/scheduler/framework/plugins`.
 
@@ -19,8 +19,8 @@ use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spread;
 
-/// Clusters below this are looked at whole; larger ones until at least as many nodes fit.
-/// Source: `minFeasibleNodesToFind`.
+/// Clusters with fewer nodes are searched completely. In larger ones, the search looks for at least this many feasible
+/// nodes. Source: `minFeasibleNodesToFind`.
 const SAMPLE_MIN: usize = 100;
 /// Adaptive percentage of nodes: 50 - nodes/125, at least 5. Source: `numFeasibleNodesToFind`.
 const SAMPLE_PERCENT: usize = 50;
@@ -32,7 +32,7 @@ const SPREAD_WEIGHT: i32 = 2;
 const HOST_SKEW: u32 = 3;
 const ZONE_SKEW: u32 = 5;
 
-/// How many feasible nodes end the search among `nodes`.
+/// The number of feasible nodes at which the search stops, in a cluster of `nodes` nodes.
 fn sample(nodes: usize) -> usize {
     if nodes < SAMPLE_MIN {
         return nodes;
@@ -41,16 +41,16 @@ fn sample(nodes: usize) -> usize {
     (nodes * percent / 100).max(SAMPLE_MIN)
 }
 
-/// Room for one decision, kept between them so that none allocates.
+/// Scratch buffers for scheduling decisions, reused to avoid allocation, and the position of the next search.
 #[derive(Debug, Default)]
 pub(super) struct Placing {
-    /// Where the next search begins, so that all nodes get their turn.
+    /// Position at which the next search starts. It rotates so that every node is considered.
     start: usize,
-    /// The nodes that fit; in the end the best of them.
+    /// The feasible nodes, narrowed to the best-scoring ones at the end of a decision.
     feasible: Vec<Stretch>,
-    /// The best of those that spread scores alike, stretch by stretch.
+    /// For each block of feasible nodes, the best-scoring ones among those with the same topology spread score.
     candidates: Vec<Candidates>,
-    /// By zone and live pods on the node: what spread scores there.
+    /// Topology spread scores, indexed by zone and by the number of the workload's non-terminating pods on the node.
     spread: Vec<Spreading>,
 }
 
@@ -60,26 +60,27 @@ impl Clone for Placing {
     }
 }
 
-/// Nodes that score the same.
+/// A set of nodes with the same score.
 #[derive(Clone, Copy, Debug)]
 struct Candidates {
     nodes: Stretch,
-    /// What that is but for spread, and where they are found in [`Placing::spread`].
+    /// The score without topology spread. `spreading` is the nodes' index in [`Placing::spread`].
     score: i32,
     spreading: usize,
 }
 
-/// Nodes of one zone with as many live pods of the app each: spread scores them alike.
+/// The topology spread score shared by the nodes of one zone that have the same number of the workload's
+/// non-terminating pods.
 #[derive(Clone, Copy, Debug, Default)]
 struct Spreading {
-    /// Whether one of them fits.
+    /// Whether any of these nodes is feasible.
     fits: bool,
     cost: f64,
     score: i32,
 }
 
 impl Placing {
-    /// The node for a pod of this app, the `attempt`-th time it is asked for.
+    /// Picks the node for a pod of `app`. `pod` and `attempt` key the random tie-break.
     pub(super) fn decide(
         &mut self,
         (app, volume): (AppId, Bound),
@@ -113,15 +114,15 @@ impl Placing {
         cache.order.pick(&mut self.feasible, start, lot).ok_or_else(|| filters.unschedulable())
     }
 
-    /// Finds the nodes that fit, of those that the search comes to: from `start` to the end of the order, and on from its
-    /// beginning. How many they are.
+    /// Collects feasible nodes from position `start`, wrapping around, until enough are found. Returns their number.
     fn filter(&mut self, start: usize, order: &Order, fitting: impl Fn(Stretch) -> u64) -> usize {
         self.feasible.clear();
         let (enough, mut found) = (sample(order.len()), 0);
         for mut places in [start..order.len(), 0..start] {
             let mut step = 0;
             while !places.is_empty() {
-                // As many places as nodes are missing never bring too many. More are a guess, for where few nodes fit.
+                // Scanning `missing` positions cannot overshoot. A larger step is speculative, and helps when few nodes
+                // fit.
                 let (missing, before) = (enough - found, self.feasible.len());
                 step = step.max(missing).min(places.len());
                 let more = self.pass(places.start..places.start + step, order, &fitting);
@@ -141,7 +142,7 @@ impl Placing {
         found
     }
 
-    /// Adds the nodes at these places that fit; how many they are.
+    /// Appends the feasible nodes at positions `places` of the search order. Returns their number.
     fn pass(&mut self, places: Range<usize>, order: &Order, fitting: impl Fn(Stretch) -> u64) -> usize {
         let mut found = 0;
         order.stretches(places, |stretch| {
@@ -154,7 +155,7 @@ impl Placing {
         found
     }
 
-    /// What the nodes that fit score but for spread.
+    /// Scores the feasible nodes, excluding topology spread.
     fn score(&mut self, spots: &Spots, class: &Class, zones: usize) {
         let numbers = spots.numbers();
         self.candidates.clear();
@@ -170,9 +171,9 @@ impl Placing {
         }
     }
 
-    /// Soft default spread: fewer pods of the app on the host and in the zone are better; each count weighs by the
-    /// logarithm of how many domains there are.
-    /// Source: `podtopologyspread/scoring.go`.
+    /// Scores the default soft topology spread constraints. Fewer of the workload's pods on the node and in the zone
+    /// are better, and each count is weighted by the logarithm of the number of domains. Source:
+    /// `podtopologyspread/scoring.go`.
     fn score_spread(&mut self, spots: &Spots, feasible: usize) {
         let numbers = spots.numbers();
         let zones = self.spread.chunks(numbers).filter(|zone| zone.iter().any(|place| place.fits)).count();

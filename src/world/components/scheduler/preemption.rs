@@ -1,9 +1,9 @@
-//! Preemption: which pods of less priority go so that one finds room, and on which node.
+//! Preemption: chooses a node, and the lower-priority pods to delete from it, so that a Pending pod fits.
 //!
-//! Source: `pkg/scheduler/framework/preemption/preemption.go`, `plugins/defaultpreemption/default_preemption.go`. On each
-//! node that lacks nothing but room all pods of less priority are taken away in thought; those that may stay are put
-//! back, the ones whose budget would be broken first, the most important first. A budget is a wish: where nothing else
-//! helps its pods go, too. Victims are deleted, with their grace, and not evicted.
+//! Source: `pkg/scheduler/framework/preemption/preemption.go`, `plugins/defaultpreemption/default_preemption.go`. On
+//! each node that only lacks capacity, all lower-priority pods are hypothetically removed. As many as possible are then
+//! added back in priority order, starting with those whose PodDisruptionBudget would be violated. PodDisruptionBudgets
+//! are best effort here, and are violated if there is no alternative. Victims are deleted gracefully, not evicted.
 
 use super::cache::Cache;
 use super::record::{Machine, Record, short_of};
@@ -14,26 +14,27 @@ use crate::world::purpose::Purpose;
 use crate::world::spec::AppSpec;
 use crate::world::store::{PodObject, Revision};
 
-/// Candidates end the search once they are a tenth of the nodes, 100 at least.
-/// Source: `pkg/scheduler/apis/config/v1/defaults.go` MinCandidateNodesPercentage, MinCandidateNodesAbsolute.
+/// The search stops once the candidates number 10% of the nodes, and at least 100. Source:
+/// `pkg/scheduler/apis/config/v1/defaults.go` MinCandidateNodesPercentage, MinCandidateNodesAbsolute.
 const CANDIDATES_PERCENT: usize = 10;
 const CANDIDATES_MIN: usize = 100;
-/// What a victim adds to its priority in sums, so that none is negative: math.MaxInt32 + 1.
+/// Added to each victim's priority before summing, so that no term is negative: math.MaxInt32 + 1.
 const PRIORITY_OFFSET: u64 = 1 << 31;
 
-/// A node and who goes.
+/// A node and the pods to preempt on it.
 #[derive(Clone, Debug)]
 pub(super) struct Found {
     pub(super) node: NodeId,
     pub(super) victims: Vec<PodId>,
 }
 
-/// How bad a choice is, in the order of the criteria of `pickOneNodeForPreemption`: victims whose budget breaks; the
-/// highest victim's priority; their sum; how many; how long the highest have run (the shortest is best).
+/// The cost of a preemption candidate; lower is better. The criteria follow `pickOneNodeForPreemption`:
+/// PodDisruptionBudget violations, highest victim priority, sum of priorities, number of victims, and age of the
+/// highest-priority victims.
 type Cost = (usize, u32, u64, usize, std::cmp::Reverse<Time>);
 
-/// Whether the pod may preempt at all: somebody has less priority, and nobody is leaving for it already.
-/// Source: `PodEligibleToPreemptOthers`.
+/// Whether a pod may preempt: some workload has a lower priority, and no lower-priority pod is still terminating on its
+/// nominated node. Source: `PodEligibleToPreemptOthers`.
 pub(super) fn may(pod: PodId, nominated: Option<NodeId>, cursor: Revision, ctx: &Ctx<'_>) -> bool {
     let priority = priority(pod, ctx);
     let leaves = |other: &PodId| {
@@ -45,7 +46,7 @@ pub(super) fn may(pod: PodId, nominated: Option<NodeId>, cursor: Revision, ctx: 
     ctx.spec.apps.iter().any(|app| app.priority < priority) && !nominated.is_some_and(waits)
 }
 
-/// The cheapest choice among these nodes, which lack nothing but room.
+/// Picks the cheapest preemption among `nodes`, which must pass every filter except capacity.
 pub(super) fn choose(
     pod: PodId,
     attempt: u32,
@@ -65,7 +66,8 @@ pub(super) fn choose(
     candidates.take(enough).min_by_key(|(cost, _)| *cost).map(|(_, found)| found)
 }
 
-/// Who goes from a node; `None` if that does not help. A node that takes the pod as it is has no victims, and is none.
+/// Selects the pods to preempt on a node. Returns `None` if preemption would not make the pod fit, or if it already
+/// fits.
 fn victims(
     asked: &AppSpec,
     node: NodeId,
@@ -108,7 +110,8 @@ fn victims(
 
 type Pods = Vec<(PodId, PodObject)>;
 
-/// Pods whose budget allows no disruption more, and the others. Source: `filterPodsWithPDBViolation`.
+/// Splits pods into those whose removal would violate a PodDisruptionBudget, and the rest. Source:
+/// `filterPodsWithPDBViolation`.
 fn by_budget(pods: &[(PodId, PodObject)], cursor: Revision, ctx: &Ctx<'_>) -> (Pods, Pods) {
     let mut taken: Vec<(BudgetId, u32)> = Vec::new();
     pods.iter().copied().partition(|(_, object)| {

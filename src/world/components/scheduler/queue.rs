@@ -1,4 +1,4 @@
-//! Pods that wait for a node: active, in back-off, or unschedulable until something changes.
+//! The scheduling queue. A waiting pod is active, in back-off, or unschedulable until the cluster changes.
 //!
 //! Source: `pkg/scheduler/internal/queue/scheduling_queue.go`.
 
@@ -8,13 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 
-/// First back-off of a pod that found no node, doubled each time. Source: `DefaultPodInitialBackoffDuration`.
+/// Initial back-off after a failed scheduling attempt. It doubles with each attempt. Source:
+/// `DefaultPodInitialBackoffDuration`.
 const BACKOFF_FIRST: Span = Span::secs(1);
 /// Longest back-off. Source: `DefaultPodMaxBackoffDuration`.
 const BACKOFF_MAX: Span = Span::secs(10);
 /// The back-off queue is flushed this often. Source: `flushBackoffQCompleted`.
 const BACKOFF_FLUSH: Span = Span::secs(1);
-/// The unschedulable pods are looked through this often. Source: `flushUnschedulableQLeftover`.
+/// Interval at which long-unschedulable pods are moved back for a retry. Source: `flushUnschedulableQLeftover`.
 const LEFTOVER_FLUSH: Span = Span::secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +23,7 @@ enum Stage {
     Active,
     BackOff,
     Unschedulable,
-    /// In its scheduling cycle, or its binding is being written.
+    /// The pod is in its scheduling cycle, or its binding is being written.
     UnderWay,
 }
 
@@ -31,45 +32,45 @@ struct Waiting {
     stage: Stage,
     priority: u32,
     attempts: u32,
-    /// When its last attempt ended, or it came.
+    /// When the pod's last attempt ended, or when it was first queued.
     since: Time,
-    /// When a flush takes it out of back-off or from among the unschedulable.
+    /// When a flush moves the pod out of the back-off or unschedulable queue.
     due: Time,
 }
 
-/// The queue.
+/// The pods that are waiting to be scheduled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
     pods: BTreeMap<PodId, Waiting>,
-    /// Priority, the highest first; since; pod: the first goes next.
+    /// Active pods in scheduling order: highest priority first, then longest wait.
     active: BTreeSet<(Reverse<u32>, Time, PodId)>,
-    /// A scheduler without other work does not let pods sit out their back-off.
+    /// Whether an idle scheduler takes pods before their back-off has expired.
     takes_backed_off: bool,
 }
 
 impl Queue {
-    /// Empty.
     pub(super) fn new(takes_backed_off: bool) -> Queue {
         Queue { takes_backed_off, ..Queue::default() }
     }
-    /// Whether this pod waits.
+    /// Whether the pod is in the queue, at any stage.
     pub(super) fn contains(&self, pod: PodId) -> bool {
         self.pods.contains_key(&pod)
     }
-    /// A new pod without a node.
+    /// Adds a new unbound pod to the active queue.
     pub(super) fn add(&mut self, pod: PodId, priority: u32, now: Time) {
         let waiting = Waiting { stage: Stage::Active, priority, attempts: 0, since: now, due: Time::NEVER };
         if self.pods.insert(pod, waiting).is_none() {
             self.active.insert((Reverse(priority), now, pod));
         }
     }
-    /// The pod is bound or gone.
+    /// Removes a pod that was bound or deleted.
     pub(super) fn remove(&mut self, pod: PodId) {
         if let Some(waiting) = self.pods.remove(&pod) {
             self.active.remove(&(Reverse(waiting.priority), waiting.since, pod));
         }
     }
-    /// The next pod to schedule: the highest priority first, of one priority the one that waits longest. With its attempt, from 1.
+    /// Takes the active pod with the highest priority, then the longest wait. Also returns its attempt number, starting
+    /// at 1.
     pub(super) fn pop(&mut self) -> Option<(PodId, u32)> {
         let (_, _, pod) = self.active.pop_first()?;
         let waiting = self.pods.get_mut(&pod)?;
@@ -77,7 +78,8 @@ impl Queue {
         waiting.attempts += 1;
         Some((pod, waiting.attempts))
     }
-    /// The attempt found no node (or its binding failed: `error`). Returns when to flush it.
+    /// Requeues a pod for which no node was found, or whose binding failed (`error`). `leftover` is the maximum time in
+    /// the unschedulable queue. Returns when to flush the pod.
     pub(super) fn put_back(&mut self, pod: PodId, error: bool, now: Time, leftover: Span) -> Option<Time> {
         let waiting = self.pods.get_mut(&pod)?;
         waiting.since = now;
@@ -90,8 +92,8 @@ impl Queue {
         }
         Some(waiting.due)
     }
-    /// Something has changed that may help: unschedulable pods become active, after what is left of their back-off.
-    /// Returns those in back-off and when to flush them.
+    /// Reactivates all unschedulable pods after a cluster change that may help them. Pods with back-off remaining move
+    /// to the back-off queue and are returned with their flush times.
     pub(super) fn move_all(&mut self, now: Time) -> Vec<(PodId, Time)> {
         let mut backing_off = Vec::new();
         for (pod, waiting) in &mut self.pods {
@@ -110,7 +112,7 @@ impl Queue {
         }
         backing_off
     }
-    /// A flush falls due for this pod; one of another moment is out of date.
+    /// Moves a pod to the active queue if its flush is due at `now`. Stale flush events are ignored.
     pub(super) fn flush(&mut self, pod: PodId, now: Time) {
         let Some(waiting) = self.pods.get_mut(&pod).filter(|waiting| waiting.due == now) else { return };
         match waiting.stage {

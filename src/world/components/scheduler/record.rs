@@ -1,4 +1,4 @@
-//! A node as the scheduler sees it: what its machine offers, and what is requested of it.
+//! The scheduler's view of a node: its allocatable resources and the resources requested on it.
 
 use super::unschedulable::Filter;
 use crate::world::ids::{AppId, ZoneId};
@@ -11,7 +11,7 @@ pub(super) struct Machine {
     pub(super) capacity: Capacity,
 }
 
-/// What is requested of a node, and its Node object as heard.
+/// The resources requested on a node, and the last observed state of its Node object.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Record {
     pub(super) zone: ZoneId,
@@ -25,7 +25,7 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// A machine of which nothing was heard yet.
+    /// Creates the empty record of an instance whose Node object has not been observed yet.
     pub(super) fn of(zone: ZoneId) -> Record {
         let (exists, cordoned, tainted, avoided) = (false, false, false, false);
         Record { zone, cpu: 0, memory: 0, pods: 0, exists, cordoned, tainted, avoided }

@@ -1,14 +1,14 @@
-//! The scores of 64 nodes, digit by digit: the best of any of them are found in a step for each digit.
+//! Bit-sliced scores of 64 nodes. Finding the best of any subset takes one step per bit of the score.
 //!
-//! After the bit-sliced index of O'Neil and Quass, "Improved query performance with variant indexes", SIGMOD 1997.
+//! Based on the bit-sliced index of O'Neil and Quass, "Improved query performance with variant indexes", SIGMOD 1997.
 
-/// Binary digits of a score: two plugins for resources, and that for taints three times, of 100 each.
+/// Bits per score. The maximum score is 500: 100 for each of two resource plugins, and 100 at weight 3 for taints.
 const DIGITS: usize = 9;
 
-/// What 64 nodes score; each is named by a bit.
+/// The scores of 64 nodes. Each node is identified by one bit of a `u64`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Scores {
-    /// Those that have a score: the others take no such pod.
+    /// Bitmask of the feasible nodes. The others have no score.
     open: u64,
     digits: [u64; DIGITS],
 }
@@ -34,7 +34,7 @@ impl Scores {
         }
     }
 
-    /// The highest score among these open nodes, and those that have it.
+    /// The highest score among the feasible nodes in the bitmask `nodes`, and the bitmask of those that have it.
     #[inline]
     pub(super) fn best(&self, nodes: u64) -> (i32, u64) {
         self.digits.iter().rev().fold((0, nodes), |(score, nodes), digit| {

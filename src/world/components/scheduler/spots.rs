@@ -1,28 +1,28 @@
-//! Where an app's pods stand, as the scheduler counts them: by node and by zone.
+//! The scheduler's counts of a workload's pods, by node and by zone.
 
 use crate::base::Id;
 use crate::base::id_set::{WORD, bit_of};
 use crate::world::ids::{NodeId, ZoneId};
 
-/// What the first three marks stand for: all pods on the node, and those not terminating.
+/// The common (all pods, non-terminating pods) counts of a node, encoded as marks 0 to 2. Mark 3 means any other count.
 const FEW: [(u32, u32); 3] = [(0, 0), (1, 1), (1, 0)];
 
-/// An app's pods by where they stand.
+/// One workload's pod counts, by node and by zone.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Spots {
-    /// Each node's place in [`FEW`], its low bit and its high one, 64 nodes at a time: a decision asks for hundreds of nodes,
-    /// and most have one pod of an app or none.
+    /// Each node's 2-bit index into [`FEW`], stored as low and high bitmasks per 64 nodes. This is fast because a
+    /// decision reads hundreds of nodes, and most have at most one pod of the workload.
     marks: Vec<[u64; 2]>,
-    /// The nodes whose mark lies beyond, in order.
+    /// The counts of the nodes that `FEW` cannot represent, sorted by node.
     several: Vec<(NodeId, (u32, u32))>,
-    /// By zone: those not terminating.
+    /// Number of non-terminating pods in each zone.
     in_zone: Vec<u32>,
-    /// The most that ever stood on one node.
+    /// The highest number of pods that any node has had.
     most: u32,
 }
 
 impl Spots {
-    /// The pods on a node: all of them, and those not terminating.
+    /// The workload's (all, non-terminating) pod counts on a node.
     #[inline]
     pub(super) fn on(&self, node: NodeId) -> (u32, u32) {
         let (word, bit) = bit_of(node);
@@ -30,7 +30,8 @@ impl Spots {
         let mark = usize::from(low & bit != 0) + 2 * usize::from(high & bit != 0);
         FEW.get(mark).copied().unwrap_or_else(|| self.several_on(node))
     }
-    /// Parts these nodes of a word by how many pods they have that do not terminate, and tells each part with that number.
+    /// Groups the bitmask `nodes` of block `word` by number of non-terminating pods, and calls `tell` with each group
+    /// and its number.
     #[inline]
     pub(super) fn part(&self, word: usize, nodes: u64, mut tell: impl FnMut(u64, u32)) {
         let [low, high] = self.marks.get(word).copied().unwrap_or_default();
@@ -55,29 +56,29 @@ impl Spots {
     fn several_on(&self, node: NodeId) -> (u32, u32) {
         self.place(node).map_or((0, 0), |place| self.several[place].1)
     }
-    /// The pods in a zone that do not terminate.
+    /// The number of the workload's non-terminating pods in a zone.
     pub(super) fn in_zone(&self, zone: ZoneId) -> u32 {
         self.in_zone.get(zone.index()).copied().unwrap_or(0)
     }
-    /// How many numbers of pods a node may have had, from none to the most.
+    /// The number of possible per-node pod counts: the highest so far, plus one for zero.
     pub(super) fn numbers(&self) -> usize {
         self.most as usize + 1
     }
 
-    /// A pod comes to a node.
+    /// Counts a pod that was added to a node. `live` is false if it is terminating.
     pub(super) fn comes(&mut self, (node, zone): (NodeId, ZoneId), live: bool) {
         self.add((node, zone), 1, i32::from(live));
     }
-    /// A pod leaves a node.
+    /// Stops counting a pod that was removed from a node. `live` is false if it was terminating.
     pub(super) fn leaves(&mut self, (node, zone): (NodeId, ZoneId), live: bool) {
         self.add((node, zone), -1, -i32::from(live));
     }
-    /// A pod on a node begins to terminate, or (`live`) turns out to live on.
+    /// Records that a pod on a node is now terminating or, if `live`, no longer is.
     pub(super) fn turns(&mut self, (node, zone): (NodeId, ZoneId), live: bool) {
         self.add((node, zone), 0, if live { 1 } else { -1 });
     }
 
-    /// So many pods more stand on a node, and so many more there do not terminate.
+    /// Adjusts a node's pod count by `total` and its non-terminating count by `live`.
     fn add(&mut self, (node, zone): (NodeId, ZoneId), total: i32, live: i32) {
         let before = self.on(node);
         let here = (before.0.saturating_add_signed(total), before.1.saturating_add_signed(live));
@@ -103,7 +104,8 @@ impl Spots {
     }
 }
 
-/// The item at a place, to which the list grows. It takes an eighth more room then, not twice as much: each app has one.
+/// Returns the item at index `place`, growing the vector if needed. It grows by an eighth instead of doubling, because
+/// every workload has such vectors.
 fn grown<T: Clone + Default>(items: &mut Vec<T>, place: usize) -> &mut T {
     if items.len() <= place {
         let length = place + 1 + place / 8;

@@ -7,7 +7,7 @@ use crate::world::spec::{Spec, Spread};
 use crate::world::store::{ApiError, Change, NodeObject, NodeReady, Phase};
 use crate::world::testkit::{FakeCluster, small_spec};
 
-/// Schedulers on a fake whose API stores, answers and tells at once.
+/// Test harness: schedulers on a fake cluster whose API stores writes, responds and delivers watch events instantly.
 struct Play {
     fake: FakeCluster,
     schedulers: Schedulers,
@@ -141,7 +141,7 @@ fn one_per_host_leaves_a_further_pod_nowhere_to_go() {
     assert_eq!(why.to_string(), "0/3 nodes are available: 3 not matching pod anti-affinity rules");
 }
 
-/// `interpodaffinity`: a terminating pod holds its host until it is gone; `podtopologyspread/common.go` no longer counts
+/// `interpodaffinity` counts a terminating pod until it is removed, but `podtopologyspread/common.go` does not count
 /// it.
 #[test]
 fn a_terminating_pod_keeps_its_host_but_not_its_place_in_the_spread() {
@@ -159,7 +159,7 @@ fn a_terminating_pod_keeps_its_host_but_not_its_place_in_the_spread() {
     }
 }
 
-/// nodeTaintsPolicy Ignore: a cordoned zone stays a domain, its emptiness holds everybody else down.
+/// With `nodeTaintsPolicy: Ignore`, a cordoned zone is still a domain, so its count of zero limits the other zones.
 #[test]
 fn a_cordoned_zone_still_holds_the_spread_down() {
     let mut play = Play::new(spec(Spread::Zones(1)), 3, 3);
@@ -218,7 +218,8 @@ fn pods_are_scheduled_one_after_the_other() {
     assert!(play.fake.out.queue.is_empty(), "quiet again");
 }
 
-/// `scheduling_queue.go`: a pod without a node waits for an event; an uncordon moves it, past its back-off.
+/// `scheduling_queue.go`: an unschedulable pod waits for a cluster event. After an uncordon, it is retried once its
+/// back-off expires.
 #[test]
 fn an_unschedulable_pod_waits_for_an_uncordon_and_its_back_off() {
     let mut play = Play::new(spec(Spread::Default), 1, 1);
@@ -234,7 +235,7 @@ fn an_unschedulable_pod_waits_for_an_uncordon_and_its_back_off() {
     assert_eq!(play.node_of(pod), Some(NodeId(0)));
 }
 
-/// Kubernetes PR 108761: 60 s among the unschedulable up to 1.23, then it is tried again without any event.
+/// Kubernetes PR 108761: up to 1.23, a pod that has been unschedulable for 60 s is retried without any cluster event.
 #[test]
 fn leftover_pods_are_tried_again_after_a_minute_in_old_versions() {
     let mut play = Play::new(spec(Spread::Default), 1, 1);

@@ -1,35 +1,35 @@
-//! Why no node took a pod.
+//! The reasons why no node could take a pod.
 
 use std::fmt;
 
 use crate::world::ids::ZoneId;
 
-/// A reason that rules a node out. Order of the scheduler's filters.
+/// A reason for rejecting a node. Variants are in the order of the scheduler's filters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Filter {
-    /// `spec.unschedulable`.
+    /// The node is cordoned (`spec.unschedulable`).
     Cordoned,
-    /// A NoSchedule or NoExecute taint.
+    /// The node has an untolerated NoSchedule or NoExecute taint.
     Tainted,
-    /// Not of the pods' pool.
+    /// The node does not match the pod's node pool, node selector or node affinity.
     Pool,
-    /// In another zone than its volume.
+    /// The node is not in the zone of the pod's volume.
     VolumeZone,
-    /// Not the node whose disk has its volume.
+    /// The pod's local volume is on another node.
     VolumeNode,
     /// Not enough CPU left to request.
     Cpu,
     /// Not enough memory left to request.
     Memory,
-    /// As many pods as it takes.
+    /// The node has reached its maximum number of pods.
     Pods,
-    /// A port of the host is taken.
+    /// The pod's host port is already in use on the node.
     Ports,
-    /// `topologySpreadConstraints` over hosts or zones.
+    /// The node would violate the pod's `topologySpreadConstraints`.
     Spread,
-    /// Required anti-affinity: one pod of the app runs there.
+    /// The node violates a required pod anti-affinity rule.
     AntiAffinity,
-    /// Required affinity: none of the app's pods runs there.
+    /// The node does not satisfy a required pod affinity rule.
     Affinity,
 }
 
@@ -69,12 +69,13 @@ impl Filter {
     }
 }
 
-/// No node can take the pod: how many nodes there are, and how many each filter ruled out (the first that did).
+/// Why no node can take a pod: the number of nodes, and how many each filter rejected. A node counts only for the first
+/// filter that rejects it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Unschedulable {
-    /// Nodes that exist.
+    /// The number of nodes considered.
     pub nodes: u32,
-    /// Where its volume is, if it has one.
+    /// The zone of the pod's volume, if it has one.
     pub volume: Option<ZoneId>,
     pub(super) failed: [u32; Filter::ALL.len()],
 }
@@ -89,7 +90,7 @@ impl Unschedulable {
     }
 }
 
-/// A zone as clouds name theirs: zone-a and on.
+/// Names a zone in the style of cloud providers: `zone-a`, `zone-b` and so on.
 fn zone_name(zone: ZoneId) -> String {
     match u8::try_from(zone.0) {
         Ok(letter @ 0..26) => format!("zone-{}", char::from(b'a' + letter)),
