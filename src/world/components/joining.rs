@@ -1,9 +1,11 @@
-//! `kubeadm join --control-plane` on a new master: its etcd member is added, started and, if a learner, promoted.
+//! `kubeadm join --control-plane` on a new node: its etcd member is added, started and, if it is a learner, promoted.
 //!
-//! Up to 1.28 kubeadm adds a voter, which counts for the quorum before it has ever run; from 1.29 a learner (feature
-//! gate EtcdLearnerMode, beta). Source: `cmd/kubeadm/app/phases/etcd/local.go`, `cmd/kubeadm/app/util/etcd/etcd.go`.
-//! The static pods of the API server and its companions start with the kubelet and wait for their etcd.
-//! Simplification: a machine that reboots in the middle of a join does not take it up again.
+//! Up to 1.28, kubeadm adds a voting member, which counts toward quorum before it has started. From 1.29 it adds a
+//! learner (feature gate EtcdLearnerMode, beta). Source: `cmd/kubeadm/app/phases/etcd/local.go`,
+//! `cmd/kubeadm/app/util/etcd/etcd.go`.
+//!
+//! The other control-plane static pods start with the kubelet and wait for etcd. Simplification: a node that reboots
+//! during a join does not resume it.
 
 use crate::base::{Name, Span, Time};
 use crate::world::behaviour::Behaviour;
@@ -13,55 +15,55 @@ use crate::world::messages::event::Event;
 use crate::world::messages::membership::MemberChange;
 use crate::world::purpose::Purpose;
 
-/// From the start of the kubelet until etcd is asked: preflight, certificates, TLS bootstrap. Estimate: some seconds.
+/// Time from kubelet start until the first etcd call: preflight checks, certificates and TLS bootstrap. Estimate.
 const PREPARES: Span = Span::secs(10);
-/// Between two tries of a call to etcd. Source: kubeadm `constants.go`, EtcdAPICallRetryInterval.
+/// Interval between retries of an etcd call. Source: kubeadm `constants.go`, EtcdAPICallRetryInterval.
 const RETRY: Span = Span::millis(500);
-/// Tries of a call go on for so long, then kubeadm fails. Source: kubeadm `timeouts.etcdAPICall`.
+/// How long kubeadm retries an etcd call before it fails. Source: kubeadm `timeouts.etcdAPICall`.
 const PATIENCE: Span = Span::mins(2);
 
-/// What a joining master does.
+/// An action that a joining control-plane node requests from other components.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinNotice {
-    /// It asks etcd for this change, on its own behalf.
+    /// Submits this etcd membership change on behalf of the joining node.
     Reconfigure(MemberChange, MasterId),
-    /// Its etcd member starts.
+    /// Starts the joining node's etcd member.
     StartMember(MasterId),
 }
 
-/// A step of a join.
+/// A scheduled step of `kubeadm join`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinEvent {
-    /// It asks for its member, or for its member's promotion.
+    /// The node asks etcd to add or promote its member.
     Asks(MasterId),
-    /// Its member's pod starts.
+    /// The node's etcd static pod starts.
     Starts(MasterId),
 }
 
-/// What a joining master asks for next.
+/// The etcd membership change that a joining node requests next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Add { learner: bool },
     Promote,
 }
 
-/// A join under way.
+/// A `kubeadm join` in progress.
 #[derive(Clone, Copy, Debug)]
 struct Join {
     master: MasterId,
     stage: Stage,
-    /// When the tries of this stage began.
+    /// When the first attempt of the current stage was made.
     since: Time,
 }
 
-/// All joins under way.
+/// All control-plane joins in progress.
 #[derive(Clone, Debug, Default)]
 pub struct Joins {
     joins: Vec<Join>,
 }
 
 impl Joins {
-    /// A new master's kubelet starts, of this version.
+    /// Starts the join of a new control-plane node whose kubelet has just started at `version`.
     pub fn begins(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
         let learner = Behaviour::of(version).join_as_learner;
         let since = ctx.now + PREPARES;
@@ -70,12 +72,12 @@ impl Joins {
         ctx.at(since, Event::Joining(JoinEvent::Asks(master)));
     }
 
-    /// The machine is off, and the join with it.
+    /// Aborts a node's join because the node powered off.
     pub fn ends(&mut self, master: MasterId) {
         self.joins.retain(|join| join.master != master);
     }
 
-    /// One of its own events.
+    /// Handles a join event.
     pub fn step(&mut self, event: JoinEvent, ctx: &mut Ctx<'_>) {
         match event {
             JoinEvent::Asks(master) => {
@@ -91,7 +93,7 @@ impl Joins {
         }
     }
 
-    /// etcd has answered: done, or not.
+    /// Handles etcd's response to a joining node's membership change. `done` is true on success.
     pub fn answered(&mut self, master: MasterId, done: bool, ctx: &mut Ctx<'_>) {
         let Some(index) = self.joins.iter().position(|join| join.master == master) else { return };
         let join = &mut self.joins[index];
@@ -110,7 +112,7 @@ impl Joins {
                     ctx.at(join.since, Event::Joining(JoinEvent::Asks(master)));
                 }
             }
-            // It has joined, or kubeadm has given up and says so on a console.
+            // The join has succeeded, or kubeadm has given up retrying.
             (true, Stage::Promote) | (false, _) => {
                 self.joins.swap_remove(index);
             }

@@ -1,4 +1,5 @@
-//! One state machine per component. None imports another: they meet through the store, the network and notices.
+//! One state machine per cluster component. Components never import each other: they interact through the store, the
+//! network and notices.
 
 pub mod api;
 pub mod balancer;

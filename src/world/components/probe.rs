@@ -1,9 +1,10 @@
-//! Measuring clients: open-loop requests to etcd members or API servers, each request an event, each end a fact.
+//! Synthetic probes: open-loop clients that send requests to etcd members or API servers. Each request is simulated
+//! individually, and its result is a trace event.
 //!
-//! A probe is an instrument, present only where a scenario asks for it. Its loop is that of a script: start a request,
-//! sleep, start the next, whatever has become of the first. It goes the way that real clients go: a put through Raft as
-//! any proposal, an API write through load balancer, server and etcd. So it also loads what it measures: its entries
-//! stand in etcd's log, its writes count among a server's requests in flight.
+//! A probe exists only if the scenario defines it. Like a script, it starts a request, sleeps and starts the next
+//! without waiting for the result. Requests take the same path as those of real clients: a put goes through Raft, and
+//! an API write through the load balancer, an API server and etcd. A probe therefore adds load to what it measures:
+//! entries in etcd's log, and in-flight requests on API servers.
 
 use std::collections::BTreeMap;
 
@@ -15,69 +16,68 @@ use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
 
-/// Ids of probes' requests begin here; those of the API's own clients count up from zero.
+/// First request id for synthetic probes. Regular API clients count up from zero.
 const FIRST_ID: u32 = 1 << 31;
 
-/// Inside measuring clients.
+/// An event of a synthetic probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeEvent {
     /// A probe's next request is due.
     Sends(ProbeId),
-    /// A request reaches the process that it is for.
+    /// A request reaches its etcd member or API server.
     Arrives(RequestId),
-    /// A request fails before it has reached anybody.
+    /// A request fails before it reaches a server.
     Fails {
-        /// The request.
+        /// The failed request.
         request: RequestId,
-        /// What the client got instead of an answer.
+        /// The error that the probe receives.
         error: ApiError,
     },
-    /// The oldest request of a probe may have waited as long as it may.
+    /// The timeout of a probe's oldest request may have expired.
     TimesOut(ProbeId),
 }
 
-/// A request under way.
+/// An in-flight probe request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flight {
-    /// The probe.
+    /// The probe that sent the request.
     pub probe: ProbeId,
-    /// Whom it was sent to; `None`: to the load balancer.
+    /// The control-plane node that the request was sent to, or `None` for the API load balancer.
     pub target: Option<MasterId>,
-    /// The master whose process it has been connected to.
+    /// The control-plane node that the request is connected to, once known.
     pub server: Option<MasterId>,
     /// When it was sent.
     pub sent: Time,
-    /// An API server counts it among its requests in flight.
+    /// Whether an API server counts the request as in flight.
     pub taken: bool,
-    /// The name and ordinal of its draws.
+    /// The name and ordinal that key the request's random samples.
     pub key: (Name, u64),
 }
 
-/// One probe.
+/// The state of one synthetic probe.
 #[derive(Clone, Debug)]
 struct Client {
     name: Name,
-    /// Requests so far: the ordinal of their draws.
+    /// Number of requests sent so far. Used as the ordinal of their random samples.
     sent: u64,
     in_flight: u32,
-    /// It is at its limit and sends when a request ends.
+    /// Whether the probe is at its in-flight limit and waiting for a request to finish.
     waits: bool,
-    /// The alarm of its oldest request is set.
+    /// Whether a timeout event is scheduled for the probe's oldest request.
     timed: bool,
 }
 
-/// All measuring clients.
+/// All synthetic probes and their in-flight requests.
 #[derive(Clone, Debug, Default)]
 pub struct Probes {
     clients: IdVec<ProbeId, Client>,
-    /// By number, so in the order of sending.
+    /// In-flight requests keyed by id, and therefore in sending order.
     flights: BTreeMap<u32, Flight>,
     next: u32,
 }
 
 impl Probes {
-    /// The probes of the scenario, with the alarms of their first requests set. A probe's phase has nothing to do with
-    /// anybody else's.
+    /// Creates the scenario's probes and schedules their first requests, each with an independent random phase.
     pub fn begin(ctx: &mut Ctx<'_>) -> Probes {
         let mut probes = Probes::default();
         for (probe, spec) in ctx.spec.probes.entries() {
@@ -89,17 +89,17 @@ impl Probes {
         probes
     }
 
-    /// Whether a request is a probe's.
+    /// Whether `request` was sent by a synthetic probe.
     pub fn owns(&self, request: RequestId) -> bool {
         request.0 >= FIRST_ID
     }
 
-    /// A request, unless it has ended.
+    /// Looks up an in-flight request. Returns `None` if it has finished.
     pub fn flight(&self, request: RequestId) -> Option<Flight> {
         self.flights.get(&request.0).copied()
     }
 
-    /// A request is connected to this master's process; `taken`: the API server there works on it.
+    /// Records that a request is connected to `server`. `taken` says whether the API server is processing it.
     pub fn goes_to(&mut self, request: RequestId, server: MasterId, taken: bool) {
         if let Some(flight) = self.flights.get_mut(&request.0) {
             flight.server = Some(server);
@@ -107,23 +107,24 @@ impl Probes {
         }
     }
 
-    /// Requests under way that match, in the order of sending.
+    /// The in-flight requests that satisfy `wanted`, in sending order.
     pub fn matching(&self, wanted: impl Fn(&Flight) -> bool) -> Vec<RequestId> {
         self.flights.iter().filter(|(_, flight)| wanted(flight)).map(|(id, _)| RequestId(*id)).collect()
     }
 
-    /// Requests of a probe to this target that are under way.
+    /// The number of a probe's in-flight requests to `target`.
     pub fn in_flight(&self, probe: ProbeId, target: Option<MasterId>) -> u64 {
         self.flights.values().filter(|flight| flight.probe == probe && flight.target == target).count() as u64
     }
 
-    /// One delay on the wire of a request: 0 there, 1 back.
+    /// Samples a request's one-way network delay. `leg` is 0 for the request and 1 for the response.
     pub fn wire(flight: &Flight, leg: u64, ctx: &Ctx<'_>) -> Span {
         let (name, ordinal) = flight.key;
         ctx.spec.timings.network.sample(&mut ctx.draw(Purpose::Network, name.part(leg), ordinal))
     }
 
-    /// A probe's turn: its new requests, none at its limit or after its end.
+    /// Starts a probe's next round of requests and returns their ids. Sends nothing if the probe is at its in-flight
+    /// limit or past its end time.
     pub fn sends(&mut self, probe: ProbeId, ctx: &mut Ctx<'_>) -> Vec<RequestId> {
         let spec = &ctx.spec.probes[probe];
         if spec.until.is_some_and(|until| ctx.now >= Time::ZERO + until) {
@@ -153,7 +154,7 @@ impl Probes {
         RequestId(id)
     }
 
-    /// Sets the alarm of a probe's oldest request, unless it is set.
+    /// Schedules the timeout of a probe's oldest request, unless one is already scheduled.
     fn times(&mut self, probe: ProbeId, ctx: &mut Ctx<'_>) {
         let oldest = self.flights.values().find(|flight| flight.probe == probe);
         let client = &mut self.clients[probe];
@@ -163,7 +164,7 @@ impl Probes {
         }
     }
 
-    /// The alarm of a probe's oldest request: those that have waited long enough. The alarm of the next is set.
+    /// Returns a probe's timed-out requests, and schedules the timeout of its oldest remaining one.
     pub fn overdue(&mut self, probe: ProbeId, ctx: &mut Ctx<'_>) -> Vec<RequestId> {
         let limit = ctx.spec.probes[probe].timeout;
         let due = |flight: &Flight| flight.probe == probe && flight.sent + limit <= ctx.now;
@@ -177,7 +178,8 @@ impl Probes {
         overdue
     }
 
-    /// A request has ended; its client knows `back` from now. Returns it, unless it had ended before.
+    /// Finishes a request whose response takes `back` to reach the probe. Returns the request, or `None` if it had
+    /// already finished.
     pub fn ends(&mut self, request: RequestId, result: Outcome, back: Span, ctx: &mut Ctx<'_>) -> Option<Flight> {
         let flight = self.flights.remove(&request.0)?;
         let Flight { probe, target, sent, .. } = flight;
@@ -227,7 +229,7 @@ mod tests {
         FakeCluster::new(spec, 1)
     }
 
-    /// Runs all events; each request of which `ends` says so ends when it is sent, others wait for their time-out.
+    /// Runs all events. Requests for which `ends` returns true succeed immediately, and the others time out.
     fn run(fake: &mut FakeCluster, ends: impl Fn(u64) -> bool) -> Vec<Fact> {
         let mut probes = Probes::begin(&mut fake.ctx());
         while let Some(popped) = fake.out.queue.pop() {

@@ -1,6 +1,7 @@
-//! kube-proxies: each programs its node's kernel from the slices it has heard of, through its version's gate.
+//! kube-proxy: programs a node's kernel rules from the EndpointSlices it has observed, subject to its version's sync
+//! rate limit.
 //!
-//! Only the proxies of nodes that user traffic passes are kept up; nobody would see the others.
+//! kube-proxy is simulated only on nodes that carry traffic, since it has no observable effect on the others.
 
 use crate::base::{IdVec, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
@@ -11,29 +12,29 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::Revision;
 
-/// Inside a kube-proxy.
+/// A kube-proxy event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProxyEvent {
-    /// The gate lets the next sync pass.
+    /// The rate limiter allows the next sync to start.
     Syncs {
-        /// The machine.
+        /// The node that runs this kube-proxy.
         node: NodeId,
-        /// Of which life.
+        /// The process generation. Events from before a restart are ignored.
         generation: u32,
     },
-    /// A sync is done: the kernel follows what was heard when it began.
+    /// A sync finishes. The kernel rules now reflect the EndpointSlices as of the start of the sync.
     Synced {
-        /// The machine.
+        /// The node that runs this kube-proxy.
         node: NodeId,
-        /// Of which life.
+        /// The process generation. Events from before a restart are ignored.
         generation: u32,
-        /// What it programmed.
+        /// The EndpointSlice revision that was programmed.
         revision: Revision,
     },
 }
 
 impl ProxyEvent {
-    /// Whose it is.
+    /// The node whose kube-proxy the event belongs to.
     pub fn node(self) -> NodeId {
         match self {
             ProxyEvent::Syncs { node, .. } | ProxyEvent::Synced { node, .. } => node,
@@ -47,24 +48,24 @@ struct Proxy {
     name: Name,
     client: ClientId,
     running: bool,
-    /// A sync is under way or waits for the gate.
+    /// Whether a sync is running or waiting for the rate limiter.
     busy: bool,
     generation: u32,
     syncs: u32,
     gate: Bucket,
-    /// From the end of a sync until the next may begin.
+    /// Minimum time from the end of one sync to the start of the next.
     rest: Span,
     rests_until: Time,
 }
 
-/// All kube-proxies that are kept up.
+/// All simulated kube-proxies.
 #[derive(Clone, Debug, Default)]
 pub struct Proxies {
     nodes: IdVec<NodeId, Option<Box<Proxy>>>,
 }
 
 impl Proxies {
-    /// Adds a machine; with a client if user traffic passes it.
+    /// Adds a node. `client` is `Some` if the node carries traffic, and only then is its kube-proxy simulated.
     pub fn add(&mut self, name: Name, client: Option<ClientId>) -> NodeId {
         let proxy = |client| Proxy {
             name,
@@ -80,22 +81,23 @@ impl Proxies {
         self.nodes.push(client.map(proxy).map(Box::new))
     }
 
-    /// The API client of a node's proxy, if it is kept up.
+    /// The API client of a node's kube-proxy, if that kube-proxy is simulated.
     pub fn client(&self, node: NodeId) -> Option<ClientId> {
         self.nodes[node].as_ref().map(|proxy| proxy.client)
     }
 
-    /// Whether a kube-proxy that is kept up runs here.
+    /// Whether a node's kube-proxy is simulated and running.
     pub fn is_running(&self, node: NodeId) -> bool {
         self.nodes[node].as_ref().is_some_and(|proxy| proxy.running)
     }
 
-    /// Whether a sync is under way or waits for the gate: then what comes meanwhile is looked at when it begins, or ends.
+    /// Whether a sync is running or waiting for the rate limiter. If so, new watch updates are read only when that sync
+    /// starts or ends.
     pub fn is_busy(&self, node: NodeId) -> bool {
         self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && proxy.busy)
     }
 
-    /// The start of a run: it runs, and the kernel follows the slices as they are.
+    /// Initialises a node's kube-proxy at the start of a run: running, with up-to-date kernel rules.
     pub fn begin(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         if let Some(proxy) = &mut self.nodes[node] {
             proxy.running = true;
@@ -104,7 +106,7 @@ impl Proxies {
         }
     }
 
-    /// One of their own events.
+    /// Handles a kube-proxy event.
     pub fn step(&mut self, event: ProxyEvent, ctx: &mut Ctx<'_>) {
         match event {
             ProxyEvent::Syncs { node, generation } => {
@@ -124,7 +126,7 @@ impl Proxies {
         self.nodes[node].as_ref().is_some_and(|proxy| proxy.running && proxy.generation == generation)
     }
 
-    /// Its watch has delivered changes of slices.
+    /// Handles EndpointSlice changes from a kube-proxy's watch by requesting a sync, unless one is pending.
     pub fn heard(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         if let Some(proxy) = &mut self.nodes[node]
             && proxy.running
@@ -134,7 +136,7 @@ impl Proxies {
         }
     }
 
-    /// Asks the gate for a sync.
+    /// Starts a sync as soon as the rate limiter allows.
     fn asks(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
         proxy.busy = true;
@@ -165,7 +167,7 @@ impl Proxies {
         }
     }
 
-    /// The process starts, on a new machine or after a stop; its first sync programs everything.
+    /// Starts kube-proxy on a new node or after a stop. Its first sync programs all rules.
     pub fn starts(&mut self, node: NodeId, version: Version, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
         proxy.running = true;
@@ -179,7 +181,7 @@ impl Proxies {
         ctx.after(wait, Event::Proxy(ProxyEvent::Syncs { node, generation }));
     }
 
-    /// The process, or the whole machine, stops. Kernel rules stay as they are.
+    /// Stops a node's kube-proxy, leaving its kernel rules unchanged.
     pub fn stops(&mut self, node: NodeId) {
         if let Some(proxy) = &mut self.nodes[node] {
             proxy.running = false;
@@ -189,8 +191,9 @@ impl Proxies {
     }
 }
 
-/// The gate between two syncs, and the rest after one. Source: kube-proxy `BoundedFrequencyRunner` (`minSyncPeriod`,
-/// burst), from 1.34 `pkg/proxy/runner`, whose gap begins when a sync ends.
+/// Returns a version's sync rate limiter and its minimum pause after a sync. Source: kube-proxy
+/// `BoundedFrequencyRunner` (`minSyncPeriod`, burst); from 1.34 `pkg/proxy/runner`, which measures the interval from
+/// the end of a sync.
 fn gate(version: Version, ctx: &Ctx<'_>) -> (Bucket, Span) {
     let behaviour = Behaviour::of(version);
     let gap = ctx.spec.timings.proxy_min_sync.unwrap_or(behaviour.proxy_min_sync);

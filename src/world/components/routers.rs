@@ -1,8 +1,8 @@
-//! Ingress controllers: each pod of an app with a router follows the EndpointSlices by a watch of its own, at its own
-//! pace, and sends requests to pod addresses itself, past all kube-proxies.
+//! Ingress controllers. Each pod watches EndpointSlices independently and sends requests directly to pod IPs, bypassing
+//! kube-proxy.
 //!
 //! Source: ingress-nginx `internal/ingress/controller/controller.go` (sync queue, `--sync-rate-limit`),
-//! `rootfs/etc/nginx/lua/balancer.lua` (backends taken over once a second); Envoy's EDS for the other kind.
+//! `rootfs/etc/nginx/lua/balancer.lua` (backends are refreshed once a second); Envoy's EDS for Envoy-based controllers.
 
 use std::collections::BTreeMap;
 
@@ -14,21 +14,21 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::store::Revision;
 
-/// Inside an ingress controller.
+/// An ingress controller event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RouterEvent {
-    /// Its rate limit lets the next sync pass.
+    /// The rate limiter allows the next sync to start.
     Syncs {
-        /// The pod.
+        /// The ingress controller's pod.
         pod: PodId,
-        /// Of which life.
+        /// The process generation. Events from before a restart are ignored.
         generation: u32,
     },
-    /// Its data plane follows what was heard when the sync began.
+    /// A sync finishes. The data plane now uses the EndpointSlices as of the start of the sync.
     Synced {
-        /// The pod.
+        /// The ingress controller's pod.
         pod: PodId,
-        /// Of which life.
+        /// The process generation. Events from before a restart are ignored.
         generation: u32,
     },
 }
@@ -39,14 +39,14 @@ struct Router {
     app: AppId,
     client: ClientId,
     running: bool,
-    /// A sync is under way or waits for its turn.
+    /// Whether a sync is running or waiting for the rate limiter.
     busy: bool,
     generation: u32,
     syncs: u32,
     gate: Bucket,
-    /// What its data plane follows; 0: nothing yet.
+    /// The EndpointSlice revision that the data plane uses. 0 before the first sync.
     follows: Revision,
-    /// What the sync under way was given.
+    /// The revision that the running sync will apply.
     given: Revision,
 }
 
@@ -57,12 +57,12 @@ pub struct Routers {
 }
 
 impl Routers {
-    /// The API client of a pod's router, if it ever had one.
+    /// The API client of a pod's ingress controller, if one was ever added for the pod.
     pub fn client(&self, pod: PodId) -> Option<ClientId> {
         self.pods.get(&pod).map(|router| router.client)
     }
 
-    /// Adds a pod's router, which does not run yet.
+    /// Adds a pod's ingress controller without starting it.
     pub fn add(&mut self, pod: PodId, name: Name, app: AppId, client: ClientId) {
         let router = Router {
             name,
@@ -79,7 +79,7 @@ impl Routers {
         self.pods.insert(pod, router);
     }
 
-    /// The start of a run: it runs, and follows the slices as they are.
+    /// Initialises a pod's ingress controller at the start of a run: running, with up-to-date routes.
     pub fn begin(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         router.running = true;
@@ -87,7 +87,7 @@ impl Routers {
         router.follows = ctx.store.revision();
     }
 
-    /// The process starts: it lists everything, and follows it after its first sync.
+    /// Starts a pod's ingress controller. It has no routes until it has listed the EndpointSlices and completed a sync.
     pub fn starts(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(router) = self.pods.get_mut(&pod) else { return };
         router.running = true;
@@ -100,7 +100,7 @@ impl Routers {
         }
     }
 
-    /// The process gets SIGTERM or is gone: what it sends requests by stays as it is.
+    /// Stops a pod's ingress controller on SIGTERM or exit. Its routes are no longer updated.
     pub fn stops(&mut self, pod: PodId) {
         if let Some(router) = self.pods.get_mut(&pod) {
             router.running = false;
@@ -109,14 +109,14 @@ impl Routers {
         }
     }
 
-    /// Its watch has delivered changes of slices or routes.
+    /// Handles EndpointSlice or route changes from a pod's watch by requesting a sync, unless one is pending.
     pub fn heard(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         if self.pods.get(&pod).is_some_and(|router| router.running && !router.busy) {
             self.asks(pod, ctx);
         }
     }
 
-    /// One of their own events.
+    /// Handles an ingress controller event.
     pub fn step(&mut self, event: RouterEvent, ctx: &mut Ctx<'_>) {
         match event {
             RouterEvent::Syncs { pod, generation } if self.is_current(pod, generation) => self.syncs(pod, ctx),

@@ -1,8 +1,10 @@
-//! Static pods of masters: manifests on a master's disk, and the kubelet's swap when one is replaced.
+//! Control-plane static pods: their manifests on disk, and how the kubelet replaces a pod when its manifest changes.
 //!
-//! The kubelet hears of a changed manifest at once (inotify), stops the old pod with SIGTERM and its grace, finds it
-//! gone at a relist, and starts the new one. Source: `pkg/kubelet/config/file_linux.go`, `pkg/kubelet/pod_workers.go`.
-//! Simplification: a kubelet that is down just then swaps all the same.
+//! The kubelet notices a changed manifest immediately (inotify), sends the old pod SIGTERM with its grace period, sees
+//! at a PLEG relist that it has exited, and starts the new one. Source: `pkg/kubelet/config/file_linux.go`,
+//! `pkg/kubelet/pod_workers.go`.
+//!
+//! Simplification: the pod is replaced even if the kubelet is down at the time.
 
 use crate::base::{IdVec, Name, Span, Version};
 use crate::world::ids::MasterId;
@@ -16,102 +18,103 @@ const RELIST: Span = Span::secs(1);
 /// Grace period of a static pod whose manifest sets none. Source: API default `terminationGracePeriodSeconds`.
 const GRACE: Span = Span::secs(30);
 
-/// What the kubelet does with a master's static pod.
+/// A kubelet action on a control-plane static pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StaticPodNotice {
-    /// It gets SIGTERM.
+    /// The pod gets SIGTERM.
     Stops(MasterId, MasterProcess),
-    /// It does not stop within its grace, and is killed.
+    /// The pod did not stop within its grace period and gets SIGKILL.
     Killed(MasterId, MasterProcess),
-    /// It starts from the manifest on its disk.
+    /// The pod starts from the manifest on the node's disk.
     Starts(MasterId, MasterProcess),
 }
 
-/// A swap under way. Only the newest of a pod's counts.
+/// A scheduled step in replacing a static pod. It is ignored if a newer replacement of the same pod has started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StaticPodEvent {
-    /// Which master.
+    /// The control-plane node.
     pub master: MasterId,
-    /// Which pod.
+    /// The static pod being replaced.
     pub process: MasterProcess,
-    /// What the kubelet does.
+    /// The kubelet's next step.
     pub turn: SwapTurn,
-    /// Which swap.
+    /// Sequence number of the replacement, used to detect stale events.
     pub swap: u32,
 }
 
-/// The kubelet's part in a swap.
+/// The kubelet's steps in replacing a static pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SwapTurn {
-    /// It acts on the new manifest: the old pod gets SIGTERM.
+    /// The kubelet acts on the new manifest and sends the old pod SIGTERM.
     Stops,
-    /// A relist, so many after the SIGTERM, looks whether the old pod is gone.
+    /// The n-th PLEG relist since SIGTERM checks whether the old pod has exited.
     Looks(u8),
     /// The new pod's process starts.
     Starts,
 }
 
-/// One master's manifest of one process.
+/// The static pod manifest of one process on one control-plane node.
 #[derive(Clone, Copy, Debug)]
 struct Manifest {
-    /// What lies on the disk now; `None`: what the machine came with.
+    /// The version of the manifest on disk. `None` means the version that the instance came with.
     wanted: Option<Version>,
-    /// What the process was last started from.
+    /// The version that the process was last started with.
     started: Version,
     swaps: u32,
 }
 
-/// All masters' manifests.
+/// The static pod manifests of all control-plane nodes.
 #[derive(Clone, Debug, Default)]
 pub struct StaticPods {
     masters: IdVec<MasterId, [Manifest; 4]>,
 }
 
 impl StaticPods {
-    /// Manifests of this version on the disks of so many masters.
+    /// Creates manifests of `version` for `masters` control-plane nodes.
     pub fn new(masters: u32, version: Version) -> StaticPods {
         let manifest = Manifest { wanted: None, started: version, swaps: 0 };
         StaticPods { masters: (0..masters).map(|_| [manifest; 4]).collect() }
     }
 
-    /// Manifests of this version on a new master's disk.
+    /// Adds manifests of `version` for a new control-plane node.
     pub fn add_master(&mut self, version: Version) {
         self.masters.push([Manifest { wanted: None, started: version, swaps: 0 }; 4]);
     }
 
-    /// The version that a process was last started from.
+    /// The version that a process was last started with.
     pub fn started(&self, master: MasterId, process: MasterProcess) -> Version {
         self.masters[master][process as usize].started
     }
 
-    /// A process starts on a machine that came with `machine`: from which manifest.
+    /// Records a process start and returns its version: that of the replaced manifest, if any, or else the instance's
+    /// version `machine`.
     pub fn starts(&mut self, master: MasterId, process: MasterProcess, machine: Version) -> Version {
         let manifest = &mut self.masters[master][process as usize];
         manifest.started = manifest.wanted.unwrap_or(machine);
         manifest.started
     }
 
-    /// The master's machine is off: swaps under way come to nothing; what lies on its disk stays.
+    /// Cancels the pod replacements in progress on a node that powered off. The manifests on disk remain.
     pub fn machine_off(&mut self, master: MasterId) {
         for manifest in &mut self.masters[master] {
             manifest.swaps += 1;
         }
     }
 
-    /// Another machine takes the master's place, with manifests of its own.
+    /// Discards a control-plane node's replaced manifests, because a new instance brings its own.
     pub fn machine_replaced(&mut self, master: MasterId) {
         for manifest in &mut self.masters[master] {
             manifest.wanted = None;
         }
     }
 
-    /// The kubelet stops the pod, and starts it from the same manifest.
+    /// Makes the kubelet restart a static pod from its current manifest.
     pub fn restart(&mut self, master: MasterId, process: MasterProcess, ctx: &mut Ctx<'_>) {
         let manifest = self.masters[master][process as usize];
         self.swap(master, process, manifest.wanted.unwrap_or(manifest.started), ctx);
     }
 
-    /// Somebody puts another manifest in place.
+    /// Replaces a static pod's manifest and schedules the kubelet's reaction.
     pub fn swap(&mut self, master: MasterId, process: MasterProcess, version: Version, ctx: &mut Ctx<'_>) {
         let manifest = &mut self.masters[master][process as usize];
         manifest.wanted = Some(version);
@@ -122,7 +125,7 @@ impl StaticPods {
         ctx.after(after, Event::StaticPod(event));
     }
 
-    /// One of its own events; `runs`: whether the process still runs.
+    /// Handles a step in replacing a static pod. `runs` says whether the old process is still running.
     pub fn step(&mut self, event: StaticPodEvent, runs: bool, ctx: &mut Ctx<'_>) {
         let StaticPodEvent { master, process, turn, swap } = event;
         if self.masters[master][process as usize].swaps != swap {
