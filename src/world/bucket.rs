@@ -1,31 +1,32 @@
-//! A token bucket without a clock: when the next one may go follows from when the last ones went.
+//! A token bucket that needs no timer: it computes when the next token is available from earlier withdrawals.
 
 use crate::base::{Span, Time};
 
-/// A rate limiter as a virtual schedule: client-go's (`--kube-api-qps`, `--kube-api-burst`), kube-proxy's gate.
+/// A token-bucket rate limiter. Models client-go's `--kube-api-qps` and `--kube-api-burst`, and kube-proxy's sync rate
+/// limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bucket {
-    /// Time one token takes to come back; zero: no limit.
+    /// Time to refill one token. Zero means no limit.
     refill: Span,
-    /// Tokens when full.
+    /// Capacity of the bucket, in tokens.
     burst: u32,
     /// When the bucket will be full again.
     full_at: Time,
 }
 
 impl Bucket {
-    /// A full bucket of `burst` tokens, `qps` of which come back each second; a `qps` of 0 sets no limit.
+    /// Creates a full bucket of `burst` tokens that refills at `qps` tokens per second. A `qps` of 0 means no limit.
     pub const fn new(qps: u32, burst: u32) -> Bucket {
         let refill = if qps == 0 { Span::ZERO } else { Span::nanos(1_000_000_000 / qps as u64) };
         Bucket { refill, burst, full_at: Time::ZERO }
     }
 
-    /// A full bucket of `burst` tokens, one of which comes back each `refill`; zero sets no limit.
+    /// Creates a full bucket of `burst` tokens that regains one token every `refill`. A zero `refill` means no limit.
     pub const fn every(refill: Span, burst: u32) -> Bucket {
         Bucket { refill, burst, full_at: Time::ZERO }
     }
 
-    /// Takes `tokens` and returns when they are there: `now`, or later.
+    /// Reserves `tokens` and returns the time at which they are available, which is `now` or later.
     pub fn take(&mut self, tokens: u32, now: Time) -> Time {
         let cost = self.refill * u64::from(tokens);
         let room = self.refill * u64::from(self.burst);

@@ -1,36 +1,38 @@
-//! Ids of everything in the cluster. Dense: they index vectors, and they never key a draw.
+//! Typed ids for everything in the cluster. They are dense vector indices. Random samples are keyed by stable names,
+//! never by these ids.
 
 crate::ids! {
-    /// A machine, one incarnation of it: a replaced machine is a new one. Names its Node object too.
+    /// Identifies an instance (VM) and its Node object. A replacement instance gets a new id.
     NodeId,
-    /// A master's place: its etcd volume, API server, controller manager and scheduler. Outlives machines.
+    /// Identifies a control-plane replica: its etcd volume, API server, controller manager and scheduler. The id stays
+    /// the same when the instance is replaced.
     MasterId,
-    /// A group of machines of one template (kops: instance group).
+    /// Identifies a node pool: instances launched from one template (an instance group in kOps).
     PoolId,
-    /// A pod; never used twice.
+    /// Identifies a pod. Ids are never reused.
     PodId,
-    /// A workload: one Deployment with its Service.
+    /// Identifies a workload and its Service.
     AppId,
-    /// A ReplicaSet: one template revision of an app.
+    /// Identifies a ReplicaSet, that is, one pod template revision of a workload.
     SetId,
-    /// A PersistentVolume, with its claim.
+    /// Identifies a PersistentVolume and its claim.
     VolumeId,
-    /// A PodDisruptionBudget.
+    /// Identifies a PodDisruptionBudget.
     BudgetId,
-    /// A client of the API: one process with its connection, its token bucket and its watch cursor.
+    /// Identifies an API client: one process with its own connection, rate limiter and watch cursor.
     ClientId,
-    /// A group of users' clients that send requests to an app.
+    /// Identifies a group of clients that send requests to a workload.
     GroupId,
-    /// An actor outside the cluster: the strategy first.
+    /// Identifies an actor, an agent that operates on the cluster from outside. The upgrade strategy has the first id.
     ActorId,
-    /// A request to the API that is under way.
+    /// Identifies an in-flight API request.
     RequestId,
-    /// A failure domain.
+    /// Identifies a zone (failure domain).
     ZoneId,
-    /// A fault of the scenario.
+    /// Identifies a fault that the scenario injects.
     FaultId,
-    /// A measuring client of the scenario.
+    /// Identifies a synthetic probe of the control plane.
     ProbeId,
-    /// An admission webhook.
+    /// Identifies an admission webhook.
     WebhookId,
 }

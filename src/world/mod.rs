@@ -1,5 +1,5 @@
-//! Floor 3: the cluster. [`cluster`] drives its [`components`], which share [`tables`] and the [`store`] of the API and
-//! tell each other and everybody else in [`messages`]; [`behaviour`] is what their versions change.
+//! The simulated cluster. [`cluster`] drives the [`components`], which share [`tables`] and the API object [`store`]
+//! and communicate through [`messages`]. [`behaviour`] holds the differences between versions.
 
 pub mod behaviour;
 pub mod bucket;
@@ -17,7 +17,7 @@ pub mod tables;
 pub(crate) mod testkit;
 pub mod traffic;
 
-// Where programs that use this library find them.
+// Re-exported to keep the paths that library users rely on.
 pub use behaviour::removed_apis;
 pub use cluster::begin;
 pub use messages::{command, disturbance, effects, event, fact, membership, reported};

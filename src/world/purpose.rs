@@ -1,25 +1,26 @@
-//! What a random draw decides. Draws are keyed by (seed, purpose, name, ordinal).
+//! The purposes of random samples. Each sample is keyed by (seed, purpose, name, ordinal).
 
 macro_rules! purposes {
     ($($(#[$doc:meta])* $name:ident),+ $(,)?) => {
-        /// The decision that a draw is for. Numbered by place: append, never reorder.
+        /// What a random sample decides. The discriminant is part of the sample's key, so append variants and never
+        /// reorder them.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[repr(u16)]
         pub enum Purpose { $($(#[$doc])* $name),+ }
 
         impl Purpose {
-            /// How many purposes there are.
+            /// The number of variants.
             pub const COUNT: usize = [$(Purpose::$name),+].len();
         }
     };
 }
 
 purposes! {
-    /// Phase of a periodic process at the start of a run or of its process.
+    /// Phase offset of a periodic task, chosen when the run or the task's process starts.
     Phase,
-    /// One-way delay between two hosts.
+    /// One-way network delay between two hosts.
     Network,
-    /// fsync of an etcd member.
+    /// Duration of an etcd member's fsync.
     Fsync,
     /// Randomised election time-out of an etcd member.
     ElectionTimeout,
@@ -27,7 +28,7 @@ purposes! {
     ServerPick,
     /// Client back-off and jitter.
     Backoff,
-    /// Delay from commit until a watcher hears.
+    /// Delay from a commit until a watcher receives the event.
     WatchDelay,
     /// Processing time of a controller's reconcile.
     Reconcile,
@@ -35,75 +36,75 @@ purposes! {
     LeasePoll,
     /// Time a new leader needs to fill its caches.
     CacheSync,
-    /// Start-up time of a control plane process.
+    /// Start-up time of a control-plane process.
     ProcessStart,
     /// Processing time of one scheduling cycle.
     SchedulingCycle,
-    /// Tie among nodes of equal score.
+    /// Scheduler tie-break between nodes with equal scores.
     SchedulerTie,
-    /// Time until a kubelet's worker acts on what it heard.
+    /// Delay until a kubelet's pod worker acts on a watch event.
     PodWorker,
-    /// Sandbox creation and network set-up.
+    /// Time to create a pod sandbox and set up its network.
     Sandbox,
-    /// Image pull.
+    /// Duration of an image pull.
     ImagePull,
-    /// Creation and start of a container.
+    /// Time to create and start a container.
     ContainerStart,
-    /// From process start until it listens.
+    /// Time from the start of a workload's process until it listens on its port.
     AppStart,
-    /// Reaction of a process to SIGTERM.
+    /// Time that a workload's process takes to react to SIGTERM.
     AppExit,
-    /// Removal of a sandbox.
+    /// Time to remove a pod sandbox.
     SandboxRemoval,
-    /// Reclaiming a pod's resources before its object may go.
+    /// Time to reclaim a pod's resources before its Pod object can be removed.
     Reclaim,
-    /// Phase of a probe.
+    /// Phase offset of a kubelet probe within its period.
     ProbePhase,
     /// Duration of kube-proxy's sync.
     ProxySync,
-    /// Boot of a machine.
+    /// Boot time of an instance.
     Boot,
-    /// Shutdown of a machine.
+    /// Shutdown time of an instance.
     Shutdown,
-    /// Launch of a replacement by its group.
+    /// Time that a node group takes to launch an instance.
     Launch,
-    /// Re-attachment of a volume.
+    /// Time to attach a volume to a new node.
     VolumeAttach,
-    /// From kubelet start to a registered, Ready node.
+    /// Time from kubelet start until the node is registered and Ready.
     NodeJoin,
-    /// Arrivals of user requests.
+    /// Arrivals of client requests.
     Arrivals,
-    /// Which outcome requests have.
+    /// Outcomes of client requests.
     Outcomes,
-    /// Requests in flight at a cut.
+    /// Requests in flight when a connection is cut.
     InFlight,
     /// Service time of a request.
     ServiceTime,
-    /// Placement of connections.
+    /// Assignment of client connections to backends.
     Connections,
-    /// Load balancer in front of an app: pick, lag.
+    /// Target selection and delays of a workload's load balancer.
     Balancer,
     /// Initial placement of clients and pods.
     Placement,
-    /// Duration of an exec hook beyond its sleep.
+    /// Time that an `exec` preStop hook takes in addition to its sleep.
     PreStop,
-    /// From a process's exit until its runtime reports it.
+    /// Delay from a process's exit until the container runtime reports it.
     ExitReport,
-    /// What starting a request, and noting its end, takes a measuring client.
+    /// A synthetic probe's overhead for starting a request and for recording its result.
     ProbeOverhead,
-    /// An operator's own choice: when somebody looks first, which machine comes next.
+    /// An operator's arbitrary choices, such as the time of the first poll or the next node to upgrade.
     Operator,
-    /// From the start of an operator's command until its first request.
+    /// Time from the start of an operator's command until its first request.
     CommandTime,
-    /// What the metrics of a progressive delivery measure, and when its controller looks.
+    /// Metric samples and polling times of a progressive delivery analysis.
     Analysis,
-    /// Which pod answers for an admission webhook, and how quickly.
+    /// Which pod serves an admission webhook call, and its latency.
     Webhook,
     /// Duration of an ingress controller's sync.
     RouterSync,
-    /// From which node on the scheduler looks for pods to preempt.
+    /// The node at which the scheduler starts its search for pods to preempt.
     Preemption,
-    /// When a fault that comes by a rate strikes next.
+    /// Time of the next occurrence of a fault that is injected at a rate.
     FaultArrival,
     /// How long a stopping API server takes to leave the `kubernetes` Service.
     Deregistration,

@@ -1,4 +1,4 @@
-//! Whom a group terminates when it shrinks by itself.
+//! Selects the instances that a node group terminates when it scales in.
 //!
 //! Sources: Amazon EC2 Auto Scaling, "Control which Auto Scaling instances terminate during scale in" (zones are
 //! balanced first); Azure, "Use custom scale-in policies" (the same).
@@ -8,7 +8,7 @@ use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::reported::Instance;
 use crate::world::spec::ScaleIn;
 
-/// The machines that go one after another when a group shrinks by so many.
+/// Returns the instances that `pool` terminates, in order, when it scales in by `count`.
 pub fn leavers(instances: &IdVec<NodeId, Instance>, pool: PoolId, policy: ScaleIn, count: usize) -> Vec<NodeId> {
     let own = |machine: &Instance| machine.running && !machine.detached && machine.pool == Some(pool);
     let mut left: Vec<NodeId> = instances.entries().filter(|(_, machine)| own(machine)).map(|(node, _)| node).collect();
@@ -38,7 +38,7 @@ mod tests {
     use crate::base::Version;
     use crate::world::ids::ZoneId;
 
-    /// Machines of one group by zone and minor, in order of their launch.
+    /// Builds one node group from (zone, minor version) pairs, in launch order.
     fn group(machines: &[(u32, u16)]) -> IdVec<NodeId, Instance> {
         let instance = |(slot, (zone, minor)): (usize, &(u32, u16))| Instance {
             pool: Some(PoolId(0)),

@@ -1,4 +1,4 @@
-//! A fake cluster for tests of single components: its surroundings without the other components.
+//! A fake cluster for testing one component in isolation: the shared state, without the other components.
 
 use crate::base::{IdVec, IntOrPercent, Rate, Span, Time, Version};
 use crate::engine::{Dist, Draws};
@@ -15,7 +15,7 @@ use crate::world::tables::serving::ServingTable;
 use crate::world::tables::targets::Targets;
 use crate::world::tables::watch::Watches;
 
-/// Everything a `Ctx` borrows.
+/// Owns everything that a `Ctx` borrows.
 pub(crate) struct FakeCluster {
     pub(crate) now: Time,
     pub(crate) spec: Spec,
@@ -32,7 +32,7 @@ pub(crate) struct FakeCluster {
 }
 
 impl FakeCluster {
-    /// A fake of this cluster, with this seed, at time zero, without machines.
+    /// Creates a fake cluster at time zero, with no nodes.
     pub(crate) fn new(spec: Spec, seed: u64) -> FakeCluster {
         FakeCluster {
             now: Time::ZERO,
@@ -49,7 +49,7 @@ impl FakeCluster {
             spec,
         }
     }
-    /// What a step of now would get.
+    /// Returns the context for stepping a component at the current time.
     pub(crate) fn ctx(&mut self) -> Ctx<'_> {
         Ctx {
             now: self.now,
@@ -73,7 +73,7 @@ pub(crate) const fn ms(n: u64) -> Dist {
     Dist::Fixed(Span::millis(n))
 }
 
-/// Three masters, three workers, one client node, and an app `web` of three pods with quick, fixed timings.
+/// Three control-plane nodes, three workers, one client node and a three-pod workload `web`, with short fixed timings.
 pub(crate) fn small_spec() -> Spec {
     let machine = MachineSpec {
         shutdown: ms(10_000),
@@ -105,7 +105,7 @@ pub(crate) fn small_spec() -> Spec {
     }
 }
 
-/// A group that asks again after 30 s at first, and leaves its machines alone.
+/// Node group settings: a failed launch is first retried after 30 s; no health checks and no zone rebalancing.
 const NODE_GROUP: NodeGroupSpec = NodeGroupSpec {
     zone_fallback: true,
     zone_capacity: None,
