@@ -375,7 +375,7 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
     dist(
         "proxy_start",
         "{ uniform = [\"2s\", \"5s\"] }",
-        "Time from the start of kube-proxy until its first rule sync completes.",
+        "Time from the start of kube-proxy until it begins its first rule sync.",
         "kubernetes issues 75360 and 76376: kube-proxy's first sync takes about 3 s",
     ),
     dist(
