@@ -166,19 +166,21 @@ pub(crate) fn guide(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit,
             let line = |page: &guide::Page| format!("  {:<12} {}\n", page.name, page.about);
             guide::PAGES.iter().map(line).collect::<String>() + "\nRead a page with `rollproof guide PAGE`.\n"
         }
-        Some(name) => match aliases::resolve(Scope::Page, name, &names).and_then(guide::find) {
-            Some(page) => {
-                note_alias(name, page.name, terminal);
-                page.text.to_owned()
+        Some(name) => {
+            match guide::find(name).or_else(|| aliases::resolve(Scope::Page, name, &names).and_then(guide::find)) {
+                Some(page) => {
+                    note_alias(name, page.name, terminal);
+                    page.text.to_owned()
+                }
+                None => {
+                    let meant = nearest(name, names);
+                    let help = meant.map_or("run `rollproof guide` to list the pages".to_owned(), |one| {
+                        format!("did you mean `{one}`?")
+                    });
+                    return Err(Failure::unknown("guide page", name, &help));
+                }
             }
-            None => {
-                let meant = nearest(name, names);
-                let help = meant.map_or("run `rollproof guide` to list the pages".to_owned(), |one| {
-                    format!("did you mean `{one}`?")
-                });
-                return Err(Failure::unknown("guide page", name, &help));
-            }
-        },
+        }
     };
     terminal.print(&text)?;
     Ok(Exit::Holds)

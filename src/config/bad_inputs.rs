@@ -334,7 +334,7 @@ fn what_nests_to_the_limit_on_every_way_at_once_is_dropped_safely() {
 #[test]
 fn more_values_than_the_limit_are_refused() {
     let said = on_a_small_stack(format!("a = [{}]", "1,".repeat(table::MAX_VALUES + 1)));
-    assert!(said.contains("error[E0106]: the input has more than 100000 values"), "{said:.300}");
+    assert!(said.contains("error[E0106]: the input has more than 400000 values"), "{said:.300}");
     assert_eq!(said.matches("E0106").count(), 1);
 }
 

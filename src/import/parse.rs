@@ -128,7 +128,7 @@ fn explain(name: &str, text: &str, offset: usize, fault: &Fault) -> Unparsed {
             // Text copied from a web page often contains no-break spaces, which look like indentation.
             let help = match text[line_start..].lines().next().is_some_and(|line| line.contains('\u{a0}')) {
                 true => "this line contains a no-break space (U+00A0); replace it with a regular space",
-                false => "fix the syntax at or before this line; if the file is truncated, restore it",
+                false => "fix the syntax at or near this line; if the file is truncated, restore it",
             };
             Message::error(config_code::SYNTAX, place, format!("invalid YAML: {message}")).help(help)
         }

@@ -56,10 +56,10 @@ pub fn finding(outcome: &Outcome) -> String {
     }
 }
 
-/// Apps that nobody asks in this scenario, and that had no ready pod for a time: a database is none the less one.
+/// Names the workloads without simulated clients that lost all their Ready pods, since real clients may depend on them.
 fn down_meanwhile(outcome: &Outcome) -> Option<String> {
-    let is_asked = |app: &String| outcome.requests.by_app.contains_key(app);
-    let mut down = outcome.pods.min_ready.iter().filter(|(app, ready)| **ready == 0 && !is_asked(app));
+    let is_left_out = |app: &String| outcome.requests.by_app.contains_key(app) || outcome.scaled_to_zero.contains(app);
+    let mut down = outcome.pods.min_ready.iter().filter(|(app, ready)| **ready == 0 && !is_left_out(app));
     let first = down.next()?.0;
     Some(match down.count() {
         0 => format!("{first} temporarily had no ready pods (no traffic to it is simulated)"),

@@ -58,6 +58,7 @@ pub(super) fn holds() -> Outcome {
         presets: Vec::new(),
         never_struck: Vec::new(),
         existing_problems: Vec::new(),
+        scaled_to_zero: Vec::new(),
         verdict: Verdict::Holds,
         reasons: Vec::new(),
         caveats: crate::sim::caveats::Caveats::default(),

@@ -14,13 +14,8 @@ const OF_CLUSTER: Known = &[
 ];
 
 /// Under `[[node_pool]]`.
-const OF_POOL: Known = &[
-    ("replicas", "count = 3"),
-    ("nodes", "count = 3"),
-    ("size", "count = 3"),
-    ("nodeCount", "count = 3"),
-    ("desiredCapacity", "count = 3"),
-];
+const OF_POOL: Known =
+    &[("replicas", "count = 3"), ("size", "count = 3"), ("nodeCount", "count = 3"), ("desiredCapacity", "count = 3")];
 
 /// Under `[app.NAME]`.
 const OF_APP: Known = &[
@@ -39,7 +34,7 @@ const OF_APP: Known = &[
     ("topologySpreadConstraints", "spread = \"hosts\""),
     ("affinity", "spread = \"one-per-host\""),
     ("podAntiAffinity", "spread = \"one-per-host\""),
-    ("nodeSelector", "pool = \"workers\""),
+    ("nodeSelector", "node_selector = \"disk=ssd\""),
     ("priorityClassName", "priority = 1000"),
     ("minReadySeconds", "rollout = { min_ready = \"10s\" }"),
     ("maxSurge", "rollout = { max_surge = 1 }"),

@@ -35,6 +35,9 @@ pub struct Outcome {
     /// the verdict only if they block a drain or make an outage worse.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub existing_problems: Vec<String>,
+    /// The workloads that start with no replicas.
+    #[serde(skip)]
+    pub(crate) scaled_to_zero: Vec<String>,
     /// Whether the upgrade met its objective.
     pub verdict: Verdict,
     /// The violated invariants, or the reasons why the verdict is undecided. Empty if the verdict is `holds`.

@@ -186,7 +186,7 @@ fn what_is_wrong_with_standard_input_is_said_as_of_a_file() {
     for (input, place, why) in [
         (&b"schema = 1\n[clutser]\n"[..], "<stdin>:2:", "did you mean `cluster`?"),
         (b"", "<stdin>:", "`schema`"),
-        (b"a = '\xff'", "<stdin>:1:6: ", "not valid UTF-8"),
+        (b"schema = '\xff'", "<stdin>:1:11: ", "not valid UTF-8"),
         (&large, "<stdin>: ", "larger than 4 MiB"),
     ] {
         let (code, page, said) = piped(&folder, &["run", "-"], input);

@@ -123,12 +123,14 @@ fn files_that_cannot_be_used_end_in_2_with_their_place_and_a_way_out() {
         (&["import", "none.yaml"], "none.yaml: error"),
         (&["import", "empty"], "the directory contains no YAML or JSON files"),
         (&["run", "deep"], "nested more than 32 levels deep"),
-        (&["run", "large.yaml", "nodes.yaml"], "the largest eligible node has 2000"),
         (&["import", "values.yaml", "--to", "next"], "is not a valid Kubernetes version"),
     ] {
         let (code, _, said) = told(&rollproof(files.path(), words, ""));
         assert!(code == 2 && said.contains(wanted), "{words:?}: {code} {said}");
     }
+    // Pods that fit on no node describe an unhealthy cluster, not unusable input.
+    let (code, out, _) = told(&rollproof(files.path(), &["run", "large.yaml", "nodes.yaml"], ""));
+    assert!(code == 1 && out.contains("pods of web are Pending"), "{code} {out}");
 }
 
 /// A link may lead back to where it stands, or to a whole disk.

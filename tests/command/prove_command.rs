@@ -45,7 +45,7 @@ fn every_answer_has_its_exit_code() {
     let slip = output(folder.path(), "prove masters.toml --kinds etcd-member-stopp");
     assert_eq!(slip.status.code(), Some(2));
     assert!(text(&slip.stderr).contains("did you mean `etcd-member-stop`?"), "{}", text(&slip.stderr));
-    assert_eq!(ends("prove masters.toml --laws quorum"), Some(2));
+    assert_eq!(ends("prove masters.toml --laws quorun"), Some(2));
 }
 
 #[test]

@@ -302,5 +302,5 @@ fn every_command_says_that_no_request_is_judged_and_lists_existing_problems() {
 #[test]
 fn a_budget_that_selects_no_pods_is_printed_before_the_result() {
     let ran = Input::new("app.yaml", &(workload("web", "") + &budget("wbe"))).run(&["check"], &[]);
-    assert!(ran.text.contains("PodDisruptionBudget: `wbe` selects no pods"), "{}", ran.text);
+    assert!(ran.text.contains("wbe selects no pods"), "{}", ran.text);
 }

@@ -248,9 +248,9 @@ fn a_proof_ends_with_the_batch_that_refutes() {
 fn a_strategys_cloud_decides_what_the_scenario_leaves_open_and_the_report_says_so() {
     let balanced = "[app.shop]\nservice = \"LoadBalancer\"\n";
     let of = |strategy: &str| run(&cluster(strategy, balanced), 1).presets.join(", ");
-    assert!(of("gke-surge").contains("load balancers for Services `google`"), "{}", of("gke-surge"));
-    assert!(of("aks-rolling").contains("load balancers for Services `azure`"), "{}", of("aks-rolling"));
-    assert!(of("gke-surge").contains("instances `gce`"), "{}", of("gke-surge"));
+    assert!(of("gke-surge").contains("`google` load balancers for Services"), "{}", of("gke-surge"));
+    assert!(of("aks-rolling").contains("`azure` load balancers for Services"), "{}", of("aks-rolling"));
+    assert!(of("gke-surge").contains("`gce` instances"), "{}", of("gke-surge"));
     assert_eq!(of("kops"), "");
     let own = run(&cluster("gke-surge", "[app.shop]\nservice = \"LoadBalancer\"\nload_balancer = \"nlb\"\n"), 1);
     assert!(!own.presets.join(", ").contains("Services"), "the user's own wins: {:?}", own.presets);

@@ -35,24 +35,23 @@ fn masters_are_no_workers_and_run_apps_only_without_a_taint() {
 }
 
 #[test]
-fn apps_run_in_the_pools_that_they_select_and_tolerate() {
+fn selectors_and_tolerations_are_imported_with_the_labels_and_taints_they_refer_to() {
     let pool = |name: &str, taint: &str| node(name, &format!("agentpool: {name}, size: {name}"), taint);
     let taint = "taints: [{key: gpu, value: 'yes', effect: NoSchedule}]";
     let nodes = pool("big", "") + &pool("gpu", taint) + &pool("small", "");
-    let home = |pod: &str| value(&imported(&(nodes.clone() + &deployment(pod, ""))), "[app.web]", "pool");
-    assert_eq!(home(""), None);
-    assert_eq!(home("nodeSelector: {size: big}"), Some("\"big\"".to_owned()));
-    assert_eq!(
-        home("tolerations: [{key: gpu, operator: Exists}], nodeSelector: {size: gpu}"),
-        Some("\"gpu\"".to_owned())
-    );
-    assert_eq!(home("tolerations: [{key: gpu, operator: Exists}]"), Some("[\"big\", \"gpu\", \"small\"]".to_owned()));
+    let rules = |pod: &str| {
+        of(&imported(&(nodes.clone() + &deployment(pod, ""))), "[app.web]", &["node_selector", "tolerations"])
+    };
+    assert_eq!(rules(""), ["", ""]);
+    assert_eq!(rules("nodeSelector: {size: big}"), ["[\"size=big\"]", ""]);
+    assert_eq!(rules("tolerations: [{key: gpu, operator: Exists}]"), ["", "[\"gpu\"]"]);
+    assert_eq!(rules("tolerations: [{key: other, operator: Exists}]"), ["", ""], "no node has that taint");
     let either = "affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: size, operator: In, values: [big, small]}]}]}}}";
-    assert_eq!(home(either), None, "all pools that run apps");
-    let found = imported(&(nodes.clone() + &deployment("nodeSelector: {size: none}", "")));
-    assert!(found.scenario.contains(":nodeSelector"));
+    assert_eq!(rules(either), ["[\"size in (big,small)\"]", ""]);
+    let found = imported(&(nodes.clone() + &deployment("nodeSelector: {size: big}", "")));
+    assert_eq!(of(&found, "[[node_pool]]", &["labels", "taints"]), ["{ size = \"big\" }", "[\"gpu=yes:NoSchedule\"]"]);
     let daemon = imported(&(nodes + &workload("DaemonSet", "tolerations: [{operator: Exists}]", "")));
-    assert_eq!(of(&daemon, "[app.web]", &["tolerate_all", "pool"]), ["true", ""]);
+    assert_eq!(of(&daemon, "[app.web]", &["tolerations", "tolerate_all"]), ["[\"*\"]", ""]);
 }
 
 #[test]

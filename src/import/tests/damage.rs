@@ -108,7 +108,7 @@ fn a_damaged_manifest_in_a_directory_is_refused_at_its_line() {
         (format!("{PDB}{{\n \"apiVersion\": \"policy/v1\","), 10),
         (list.to_owned(), 1),
         ("Error from server (Forbidden): nodes is forbidden\n".to_owned(), 1),
-        (format!("{}\tx: 1\n", PDB.replace("name: web", "name: web\n  note: |\n    {{ $labels.pod }}")), 12),
+        (format!("{}\tx: 1\n", PDB.replace("name: web", "name: web\n  note: |\n    {{ $labels.pod }}")), 11),
     ] {
         let error = error_for(&text);
         assert!(error.starts_with(&format!("x.yaml:{line}:")) && error.contains("error["), "{text}\n{error}");

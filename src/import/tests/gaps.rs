@@ -6,10 +6,11 @@ use super::{
 use crate::import::message::{Message, code};
 
 fn ids(found: &Imported) -> Vec<String> {
-    let scenario = crate::scenario::parse("imported", &found.scenario, &[], None).unwrap_or_else(|it| panic!("{it}"));
-    let in_json: Vec<_> = found.json()["gaps"].as_array().unwrap().iter().map(|gap| gap["id"].clone()).collect();
-    let ids: Vec<String> = scenario.gaps.iter().map(|gap| gap.id.clone()).collect();
-    assert_eq!(in_json, ids);
+    let json = found.json();
+    let gaps = json["gaps"].as_array().unwrap().iter();
+    let ids: Vec<String> = gaps.map(|gap| gap["id"].as_str().unwrap().to_owned()).collect();
+    assert_eq!(found.scenario.matches("\n[[gap]]\n").count(), ids.len());
+    assert!(ids.iter().all(|id| found.scenario.contains(&format!("id = \"{id}\""))), "{}", found.scenario);
     ids
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Keys, Reference, parsed};
 use crate::base::Version;
 use crate::config::taint::Taint;
-use crate::config::{Item, Reader, Resource};
+use crate::config::{Item, Reader, Resource, ValueKind};
 
 /// The largest allocatable resources of one node, as for a node pool: millicores, MiB and pods.
 pub(super) const CPU_MAX: u64 = 1_000_000;
@@ -45,7 +45,14 @@ impl GroupKeys {
         let mut keys = Keys { reader, lines: Vec::new() };
         let labels = labels(&keys.get("labels"));
         let taints = Some(keys.get("taints")).filter(Item::is_given).map(|item| parsed(&item));
-        let nodes = keys.get("nodes").tables().into_iter().filter_map(node).collect();
+        let listed = keys.get("nodes");
+        let tables = match listed.value().map(|value| &value.kind) {
+            Some(ValueKind::Integer(_)) => listed.unfit(
+                "this key lists individual nodes; set their number with `count`, or `replicas` for the control plane",
+            ),
+            Some(_) | None => Some(listed.tables()),
+        };
+        let nodes = tables.into_iter().flatten().filter_map(node).collect();
         GroupKeys { labels, taints, nodes, lines: keys.lines }
     }
 }
