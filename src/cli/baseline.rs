@@ -70,7 +70,9 @@ pub(crate) fn judge(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
         false => worse.into_iter().map(|line| format!("regression: {line}")).collect(),
     };
     if exit == Exit::Undecided && proof.caveats.open_gaps().next().is_some() {
-        lines.push("a gap in the input could hide a regression; close it, or accept it with --accept ID".to_owned());
+        lines.push(
+            "input that is not simulated could hide a regression; fix it, or ignore it with --accept ID".to_owned(),
+        );
     }
     let (theirs, own) = (before.model_version(), now.model_version());
     if theirs != own {

@@ -20,7 +20,7 @@ pub(crate) fn rare(args: &Args, asked: &Rare, terminal: &mut Terminal) -> Result
     }
     if let Some(gap) = plan.gaps.iter().find(|gap| !gap.accepted) {
         return Err(Failure::Undecided(format!(
-            "the input has a gap: {}; close it, or accept it with --accept {}",
+            "part of the input is not simulated: {}; fix it, or ignore it with --accept {}",
             gap.message, gap.id
         )));
     }

@@ -14,7 +14,9 @@ const GAP_IDS_MAX: usize = 5;
 pub(super) fn next_step(caveats: &Caveats) -> Option<&'static str> {
     caveats.objection()?;
     Some(match caveats.open_gaps().next() {
-        Some(_) => "Close each gap listed above, or accept it with --accept ID, and run the command again.",
+        Some(_) => {
+            "Supply the input that each GAP line above asks for, or ignore it with --accept ID, and run the command again."
+        }
         None => "Set the real value of each assumption listed above, or run the command without --strict.",
     })
 }
@@ -83,7 +85,8 @@ fn notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
         let ids: Vec<&str> = caveats.gaps.iter().take(GAP_IDS_MAX).map(|gap| gap.id.as_str()).collect();
         let more = if caveats.gaps.len() > GAP_IDS_MAX { " and more" } else { "" };
         let gaps = counted(caveats.gaps.len() as u64, "gap");
-        notes.push(format!("{gaps} in the input could hide more violations: {}{more}", ids.join(", ")));
+        notes
+            .push(format!("{gaps} (input that is not simulated) could hide more violations: {}{more}", ids.join(", ")));
     }
     notes
 }

@@ -53,7 +53,11 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
 
 fn verdict(page: &mut Page, found: &Comparison, labels: &Labels<'_>) {
     if found.verdict() == Verdict::Undecided {
-        page.toned(Tone::Doubt, "? UNDECIDED: ", "the gaps or assumptions below could change the ranking");
+        page.toned(
+            Tone::Doubt,
+            "? UNDECIDED: ",
+            "the unsimulated input or assumed values below could change the ranking",
+        );
     }
     page.toned(Tone::Head, &format!("{}: ", found.scenario.name), &winner::winner(found, &labels.own));
     for tie in &found.ties {

@@ -304,7 +304,7 @@ fn quiet_day(page: &mut Page, proof: &Proof) {
     if proof.quiet_day.is_empty() {
         return;
     }
-    page.heading("CONTROL RUNS", "longest time at risk per fault, without and with the upgrade");
+    page.heading("CONTROL RUNS", "longest time at risk of dropping requests, by fault");
     page.toned(Tone::Dim, &format!("  {:<32} {:>13} {:>13}", "fault", "no upgrade", "with upgrade"), "");
     let shown = proof.quiet_day.len().min(KINDS);
     for day in &proof.quiet_day[..shown] {

@@ -318,7 +318,7 @@ fn legend_rows(outcome: &Outcome, trace: &Trace, story: &Story) -> Vec<(&'static
         state.push(Item::new(Swatch::Solid, ORANGE, "some components lost API access"));
     }
     if cut(true) {
-        state.push(Item::new(Swatch::Solid, VERMILLION, "all of one kind lost API access"));
+        state.push(Item::new(Swatch::Solid, VERMILLION, "a whole component lost API access"));
     }
     if no_api {
         state.push(Item::new(Swatch::Solid, VERMILLION, "API unavailable"));

@@ -18,7 +18,7 @@ pub struct Gap {
     pub id: String,
     /// What was not simulated.
     pub message: String,
-    /// How to close the gap.
+    /// How to change the input so that it can be simulated.
     pub fix: String,
     /// The file and line of the input. Null if the gap has no single location.
     pub location: Option<String>,
@@ -73,10 +73,15 @@ fn known_id<'a>(lower: &Lower<'_>, item: &Item<'a>, known: &BTreeSet<&str>) -> O
     }
     let help = match nearest(id, known.iter().copied()) {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None if known.is_empty() => "this input has no gaps, so remove the id".to_owned(),
-        None => format!("the gaps of this input are: {}", Vec::from_iter(known.iter().copied()).join(", ")),
+        None if known.is_empty() => {
+            "all of this input is simulated, so there is nothing to accept; remove the id".to_owned()
+        }
+        None => format!(
+            "these ids of unsimulated input can be accepted: {}",
+            Vec::from_iter(known.iter().copied()).join(", ")
+        ),
     };
-    let message = format!("cannot accept `{id}`: no gap has this id");
+    let message = format!("cannot accept `{id}`: no gap (input that is not simulated) has this id");
     lower.problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
     None
 }
@@ -102,6 +107,6 @@ pub(super) fn accept_schema() -> Json {
     json!({
         "type": "array",
         "items": { "type": "string" },
-        "description": "Ids of gaps that stay listed but do not affect the verdict.",
+        "description": "Ids of gaps (input that is not simulated) that stay listed but do not affect the verdict.",
     })
 }

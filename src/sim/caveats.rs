@@ -84,8 +84,10 @@ impl Caveats {
             (0, 0) => None,
             (0, 1) => Some("no violation found, but 1 assumption could hide one (--strict)".to_owned()),
             (0, count) => Some(format!("no violation found, but {count} assumptions could hide one (--strict)")),
-            (1, _) => Some("no violation found, but 1 gap in the input could hide one".to_owned()),
-            (count, _) => Some(format!("no violation found, but {count} gaps in the input could hide one")),
+            (1, _) => Some("no violation found, but 1 gap (input that is not simulated) could hide one".to_owned()),
+            (count, _) => {
+                Some(format!("no violation found, but {count} gaps (input that is not simulated) could hide one"))
+            }
         }
     }
 

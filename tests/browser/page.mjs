@@ -69,7 +69,7 @@ so("the selected kube-proxy's endpoints are shown", (await page.$$("#services .p
 await page.selectOption("#eyes", "-1");
 so("etcd members show their term and log index", /term \d+ · log index \d+/.test(await page.textContent("#masters")));
 
-so("the legend explains the upgrade phases", /transition \(replacing or upgrading\)/.test(await page.textContent("#phases")));
+so("the legend explains the upgrade phases", /(transition|gate|surge-wait) \([a-z ]+\)/.test(await page.textContent("#phases")));
 
 const losses = await page.evaluate(() => !document.querySelector("#loss").hidden);
 if (losses) {

@@ -167,7 +167,7 @@ fn a_gap_does_not_hide_a_violation_and_a_baseline_does_not_hide_a_gap() {
     let input = Input::new("plan.toml", &format!("{PLAN}{GAP}"));
     let blocked = ["--set", "app.web.pdb.min_available=2"];
     let ran = input.run(&["run"], &blocked);
-    assert!(ran.code == 1 && ran.text.contains("1 gap in the input could hide more"), "{}", ran.text);
+    assert!(ran.code == 1 && ran.text.contains("1 gap (input that is not simulated) could hide more"), "{}", ran.text);
     let prove = [SEARCHES[0], &blocked, &["--fail-fast", "--baseline", "baseline.json"]].concat();
     assert_eq!(input.run(&prove, &["--update-baseline"]).code, 0);
     assert_eq!(input.run(&prove, &[]).code, 3);

@@ -153,6 +153,12 @@ fn a_limit_range_that_is_newer_than_the_pods_can_reject_their_replacements() {
 }
 
 #[test]
+fn a_job_with_a_disruption_budget_is_taken_to_be_running() {
+    let job = web(1, "").replace("apps/v1\nkind: Deployment", "batch/v1\nkind: Job").replace("replicas", "parallelism");
+    assert!(outcome(&(nodes() + &job.replace("maxUnavailable: 1", "minAvailable: 1"))).upgrade.is_blocked_by_pdb());
+}
+
+#[test]
 fn an_older_kubelet_is_reported_and_upgraded() {
     let outcome = outcome(&(nodes() + &node("old", "", "v1.32.9") + &web(2, "")));
     assert_eq!(outcome.existing_problems, ["node old runs kubelet 1.32.9, while the control plane runs 1.33.4"]);

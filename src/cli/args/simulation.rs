@@ -68,7 +68,7 @@ pub(crate) struct Plan {
     #[arg(long, env = "ROLLPROOF_LOAD", value_name = "FACTOR", value_parser = values::times, help_heading = SCENARIO)]
     pub(crate) load: Option<f64>,
 
-    /// Accept the gap with this id: it stays listed, but does not make the verdict UNDECIDED; can be repeated
+    /// Ignore a gap (input that cannot be simulated) by its id, so that it does not make the verdict UNDECIDED; repeatable
     #[arg(long, env = "ROLLPROOF_ACCEPT", value_name = "ID", value_delimiter = ',', help_heading = VERDICT)]
     pub(crate) accept: Vec<String>,
 

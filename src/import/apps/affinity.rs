@@ -63,6 +63,7 @@ pub(in crate::import) fn rows<'a>(apps: &mut [App<'a>], objects: &[Object<'a>], 
     let tables: Vec<Table> = (0..apps.len()).map(|index| resolver.rules(index)).collect();
     for (app, table) in apps.iter_mut().zip(tables) {
         app.table.rows.extend(table.rows);
+        app.table.lost.extend(table.lost);
         app.table.gaps.extend(table.gaps);
     }
     shared_host_ports(apps);
@@ -82,6 +83,9 @@ impl<'a> Resolver<'_, 'a> {
             let gap = Gap::of(Topic::Field("podAffinity"), &app.object, message, "add the workload that it refers to");
             table.gaps.push(gap.at(term.at.spot()));
             affinity.clear();
+        }
+        if let Some(term) = anti.iter().find(|term| term.apps.is_empty()) {
+            table.lose("podAntiAffinity", "the pods that it avoids are not in the input", term.at.spot());
         }
         anti.retain(|term| !term.apps.is_empty());
         let is_own = |term: &Term<'_>| term.apps == [index] && term.unknown_key.is_none();

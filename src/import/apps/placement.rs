@@ -1,7 +1,7 @@
 //! Which nodes a workload's pods may run on: node selectors, required node affinity, `nodeName` and tolerations.
 
 use super::{App, Shape};
-use crate::config::selector::{NODE_NAME, Rule, Selector, Test};
+use crate::config::selector::{HOSTNAME, NODE_NAME, Rule, Selector, Test};
 use crate::config::taint::{Taint, Toleration};
 use crate::import::gaps::{Gap, Topic};
 use crate::import::inventory::Inventory;
@@ -63,13 +63,19 @@ fn node_selector(app: &mut App<'_>, pinned: Option<At<'_>>, tolerations: &[Toler
     let spot = pinned.or(app.pod.key("nodeSelector")).or(app.pod.get(NODE_TERMS)).unwrap_or(app.pod).spot();
     let unknown =
         terms.iter().flat_map(Selector::keys).find(|key| !inventory.knows(key) && !is_common(key)).map(str::to_owned);
+    let names_nodes =
+        |rule: &Rule| matches!(rule.test, Test::In(_)) && [HOSTNAME, NODE_NAME].contains(&rule.key.as_str());
+    let is_pinned_to_unknown = !inventory.has_real_labels && terms.iter().flat_map(|term| &term.rules).any(names_nodes);
     let mut terms: Vec<Selector> = terms.into_iter().map(|term| term.without(|key| !inventory.knows(key))).collect();
     if terms.iter().any(Selector::is_empty) {
         terms.clear();
     }
     let value = list(terms.iter().map(|term| quoted(&term.to_string())));
-    if !inventory.has_real_labels && !inventory.admits(&terms, tolerations) {
-        let problem = "no node pool in the input matches the pods' node selector and tolerations";
+    if is_pinned_to_unknown || !inventory.has_real_labels && !inventory.admits(&terms, tolerations) {
+        let problem = match is_pinned_to_unknown {
+            true => "its pods are pinned to nodes that are not in the input, so an evicted pod may stay Pending",
+            false => "no node pool in the input matches the pods' node selector and tolerations",
+        };
         // A drain does not move a DaemonSet's pods, so their placement cannot block it.
         if app.shape == Shape::DaemonSet {
             app.table.lose("nodeSelector, affinity, tolerations", problem, spot);
@@ -79,7 +85,11 @@ fn node_selector(app: &mut App<'_>, pinned: Option<At<'_>>, tolerations: &[Toler
             app.table.gaps.push(gap.at(spot));
         }
     } else if let Some(key) = unknown {
-        app.table.guessed("node_selector", value, format!("the input has no Nodes, so every node matches `{key}`"));
+        app.table.guessed(
+            "node_selector",
+            value,
+            format!("the input has no Nodes, so the selector on `{key}` is ignored"),
+        );
     } else if !terms.is_empty() {
         app.table.taken("node_selector", value, spot);
     }

@@ -108,11 +108,21 @@ fn pre_stop<'a>(
         Hook::Sleeps { native: true, .. } if !supports_sleep => {
             no_delay("uses the `sleep` action, which needs Kubernetes 1.30 or later", at)
         }
+        Hook::Sleeps { .. } | Hook::Estimated { .. } if needs_missing_shell(container, at) => {
+            no_delay("runs a shell or `sleep`, which a distroless image does not contain", at)
+        }
         hook @ (Hook::Sleeps { native: true, .. } | Hook::NoDelay { .. }) => PreStop { hook, at },
         hook @ (Hook::Sleeps { native: false, .. } | Hook::Estimated { .. }) => events
             .failure(app, container, context.lookup)
             .map_or(PreStop { hook, at }, |event| no_delay("fails, according to a FailedPreStopHook event", event)),
     })
+}
+
+/// Distroless images contain only the application and its runtime. Their `debug` variants add a shell.
+fn needs_missing_shell(container: At<'_>, hook: At<'_>) -> bool {
+    let image = container.text_at("image").unwrap_or_default();
+    let program = hook.list("exec.command").next().and_then(At::text).and_then(|path| path.rsplit('/').next());
+    image.contains("distroless") && !image.contains("debug") && matches!(program, Some("sh" | "bash" | "sleep"))
 }
 
 /// `grace` is in seconds.

@@ -19,7 +19,7 @@ pub(in crate::import) fn workloads<'a>(
 ) -> (Vec<App<'a>>, Vec<Message>) {
     let (mut apps, mut messages) = (Vec::new(), Vec::new());
     for object in objects {
-        let Some(shape) = made(object) else { continue };
+        let Some(shape) = made(object, objects) else { continue };
         match templated(object, shape) {
             Ok(app) => apps.push(app),
             Err(why) => {
@@ -43,16 +43,25 @@ pub(in crate::import) fn workloads<'a>(
 }
 
 /// What a workload is here; `None`: it makes no pods, or another object in the files makes them.
-fn made(object: &Object<'_>) -> Option<Shape> {
+fn made(object: &Object<'_>, objects: &[Object<'_>]) -> Option<Shape> {
     match object.kind {
         Kind::Deployment => Some(Shape::Deployment),
         Kind::ReplicaSet if object.owner().is_none() => Some(Shape::Deployment),
         Kind::StatefulSet => Some(Shape::StatefulSet),
         Kind::DaemonSet => Some(Shape::DaemonSet),
-        // One that is not at work now is over before the upgrade begins, or begins at no time that a file tells.
+        // An inactive Job is taken to be over before the upgrade, unless its manifest has a PodDisruptionBudget.
         Kind::Job if object.at.count_at("status.active").is_some_and(|active| active > 0) => Some(Shape::Job),
+        Kind::Job if object.at.get("metadata.uid").is_none() && is_protected(object, objects) => Some(Shape::Job),
         _ => None,
     }
+}
+
+/// Whether a PodDisruptionBudget selects a workload's pods by their labels.
+fn is_protected(workload: &Object<'_>, objects: &[Object<'_>]) -> bool {
+    let labels = labels(workload.at, "spec.template.metadata.labels");
+    let budgets = objects.iter().filter(|object| object.kind == Kind::Budget && object.namespace == workload.namespace);
+    let mut selectors = budgets.filter_map(|budget| budget.at.get("spec.selector")).map(Selector::of);
+    selectors.any(|selector| !selector.is_empty() && selector.fits(&labels))
 }
 
 fn templated<'a>(object: &Object<'a>, shape: Shape) -> Result<App<'a>, &'static str> {

@@ -111,7 +111,7 @@ fn pods_keep_apart_as_their_rules_say() {
         of_pod(&anti("topology.kubernetes.io/zone", "web"), "pod_anti_affinity"),
         text("[{ apps = [\"web\"], topology = \"topology.kubernetes.io/zone\" }]")
     );
-    assert!(imported(&deployment(&anti("kubernetes.io/hostname", "cache"), "")).scenario.contains("web:podAffinity"));
+    assert!(loses(&imported(&deployment(&anti("kubernetes.io/hostname", "cache"), "")), "podAntiAffinity"));
     let even = "topologySpreadConstraints: [{maxSkew: 2, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: web}}}]";
     assert_eq!((of_pod(even, "spread"), of_pod(even, "max_skew")), (text("\"hosts\""), text("2")));
     let honours = even.replace("maxSkew: 2", "maxSkew: 2, nodeTaintsPolicy: Honor");

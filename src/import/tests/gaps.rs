@@ -237,3 +237,11 @@ fn unread_files_and_denied_kinds_are_gaps() {
     );
     assert!(found.scenario.contains("cluster.tf:2\""));
 }
+
+#[test]
+fn pods_that_are_pinned_to_a_node_outside_the_input_are_a_gap() {
+    for pod in ["nodeSelector: {kubernetes.io/hostname: n1}", "nodeName: n1"] {
+        assert_eq!(gaps(&deployment(pod, "")), ["field:default/web:nodeSelector"], "{pod}");
+    }
+    assert_eq!(gaps(&deployment("nodeSelector: {disk: ssd}", "")), NONE);
+}

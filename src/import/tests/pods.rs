@@ -25,7 +25,9 @@ fn a_hook_that_cannot_run_delays_nothing_and_is_reported() {
         |version| object("v1", "Node", "name: a", &format!("status: {{nodeInfo: {{kubeletVersion: {version}}}}}"));
     assert_eq!(of_web(&(native.clone() + &node("v1.30.0")), "pre_stop"), "\"10s\"");
     let one_word = served("{name: web, lifecycle: {preStop: {exec: {command: [sleep 15]}}}}");
-    for text in [native + &node("v1.28.4"), one_word] {
+    let no_shell =
+        served("{name: web, image: distroless/static, lifecycle: {preStop: {exec: {command: [sh, -c, sleep 9]}}}}");
+    for text in [native + &node("v1.28.4"), one_word, no_shell] {
         assert_eq!(of_web(&text, "pre_stop"), "\"0s\"");
         assert!(imported(&text).messages.iter().any(|it| it.text.contains("preStop hook of Deployment default/web")));
     }

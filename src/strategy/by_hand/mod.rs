@@ -83,8 +83,8 @@ static SETTINGS: [Setting; 17] = [
     span(
         "master_exit",
         "\"0s\"",
-        "How long control-plane processes may take to exit before they are killed. With 0s the script does not wait, \
-         and a process that still holds its port at the restart is left as it is.",
+        "How long control-plane processes may take to exit before they are killed. With 0s the upgrade script does \
+         not wait, and does not replace a process that is still listening on its port when the new one should start.",
         "systemd.service(5), TimeoutStopSec",
     ),
     Setting {
