@@ -157,9 +157,15 @@ pub fn next(advice: &Advice) -> Vec<String> {
         let comes = match (advice.holds(), advice.after.lost) {
             (true, _) => "With this change, the run passes with the same seed".to_owned(),
             (false, 0) => {
-                let failing: Vec<String> = advice.remains.iter().map(|remains| format!("`{}`", remains.of)).collect();
-                let failing = if failing.is_empty() { "its objective".to_owned() } else { listed(&failing) };
-                format!("With this change, no requests are lost, but the run still fails on {failing}")
+                let describe = |of: &str| match of {
+                    "limit" => "a simulation limit is reached".to_owned(),
+                    "gap" | "assumption" => "unsimulated or assumed input could hide a failure".to_owned(),
+                    _ if crate::observe::laws::find(of).is_some() => format!("the `{of}` check still fails"),
+                    _ => format!("workload `{of}` is still at risk of dropping requests"),
+                };
+                let failing: Vec<String> = advice.remains.iter().map(|remains| describe(&remains.of)).collect();
+                let failing = if failing.is_empty() { "the run still fails".to_owned() } else { listed(&failing) };
+                format!("With this change, no requests are lost, but {failing}")
             }
             (false, lost) => {
                 format!(

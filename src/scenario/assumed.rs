@@ -192,18 +192,33 @@ fn entry(topic: Topic, mut reader: Reader<'_>) -> Assumed {
     Assumed { topic, values, of }
 }
 
+/// What the values of a topic describe.
+const fn subject_matter(topic: Topic) -> &'static str {
+    match topic {
+        Topic::Strategy => "which tool upgrades the cluster",
+        Topic::NodeCount => "the number of nodes in a node pool",
+        Topic::NodeSize => "the allocatable CPU and memory of a pool's nodes",
+        Topic::LoadBalancer => "the type of a workload's load balancer",
+        Topic::PreStop => "the duration of a workload's preStop hook",
+        Topic::Sigterm => "how a workload handles SIGTERM",
+        Topic::StartUp => "how long a workload's pods take to start serving",
+        Topic::KeepAlive => "whether clients reuse connections and can safely resend requests",
+        Topic::RequestRate => "how many requests per second clients send to a workload",
+    }
+}
+
 /// The JSON Schema of `[assumed]`.
 pub(super) fn schema() -> Json {
     let of = "The workloads, client groups (WORKLOAD/GROUP) or node pools that have the assumed value.";
     let of = json!({ "type": "array", "items": { "type": "string" }, "description": of });
     let entries = |topic: Topic| {
-        let value = |key: &&'static str| (*key, json!({ "description": format!("The assumed value of `{key}`.") }));
+        let about = format!("The import assumed {}, because the manifests do not specify it.", subject_matter(topic));
+        let value = |key: &&'static str| (*key, json!({ "description": format!("{about} Value of `{key}`.") }));
         let mut keys: Vec<(&str, Json)> = topic.keys().iter().map(value).collect();
         keys.extend((topic != Topic::Strategy).then(|| (OF, of.clone())));
         let required: Vec<&str> = keys.iter().map(|(key, _)| *key).collect();
         let entry = closed(keys.into_iter().collect(), &required);
-        let description = format!("The assumed values of `{}`.", topic.keys().join("` and `"));
-        (topic.id().to_owned(), json!({ "type": "array", "items": entry, "description": description }))
+        (topic.id().to_owned(), json!({ "type": "array", "items": entry, "description": about }))
     };
     let mut schema = closed(Json::Object(Topic::ALL.into_iter().map(entries).collect::<Map<_, _>>()), &[]);
     schema["description"] = json!(

@@ -14,15 +14,15 @@ use crate::config::{Item, Problem, Reader, code, nearest};
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Gap {
-    /// The identifier that `--accept` takes. Several gaps may share one.
+    /// Identifies input that could not be simulated. Pass it to `--accept` to ignore that input. Need not be unique.
     pub id: String,
     /// What was not simulated.
     pub message: String,
     /// How to change the input so that it can be simulated.
     pub fix: String,
-    /// The file and line of the input. Null if the gap has no single location.
+    /// The file and line of the manifest that could not be simulated. Null if there is no single location.
     pub location: Option<String>,
-    /// Whether the gap is accepted, so that it is listed but does not affect the verdict.
+    /// Whether this unsimulated input was accepted (--accept), so that it is listed but does not affect the verdict.
     pub accepted: bool,
 }
 
@@ -90,10 +90,10 @@ fn known_id<'a>(lower: &Lower<'_>, item: &Item<'a>, known: &BTreeSet<&str>) -> O
 pub(super) fn schema() -> Json {
     let text = |description: &str| json!({ "type": "string", "description": description });
     let gap = json!({
-        "id": text("The identifier that `accept` and --accept take."),
-        "message": text("What was not simulated."),
-        "fix": text("How to close the gap."),
-        "location": text("The file and line of the input."),
+        "id": text("Identifies input that could not be simulated. Pass it to `accept` or --accept to ignore it."),
+        "message": text("Describes the part of the imported manifests that could not be simulated."),
+        "fix": text("How to change the imported manifests so that they can be simulated."),
+        "location": text("The file and line of the manifest that could not be simulated."),
     });
     json!({
         "type": "array",

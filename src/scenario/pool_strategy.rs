@@ -164,7 +164,12 @@ pub(super) fn schema() -> Json {
             let tools = names(POOL_TOOLS.iter().filter(|tool| tool.keys.contains(&key.as_str())));
             if let Some(fields) = schema.as_object_mut() {
                 fields.remove("default");
-                fields.insert("description".to_owned(), json!(format!("This pool's value of the setting of {tools}.")));
+                // The setting's own description ends with its default, which differs between tools.
+                let about = fields.get("description").and_then(Json::as_str).unwrap_or_default();
+                let about = about.split(" Default from:").next().unwrap_or_default();
+                let name = tool.name();
+                let about = format!("Per-pool setting, available with {tools}. With strategy `{name}`: {about}");
+                fields.insert("description".to_owned(), json!(about));
             }
             all.entry(key).or_insert(schema);
         }

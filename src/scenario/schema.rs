@@ -428,7 +428,7 @@ fn objective() -> Json {
     let with_faults = section(&OBJECTIVE, &[("laws", laws.clone())], &[]);
     let faults = json!({
         "type": "object",
-        "description": "Objectives for runs with injected faults, keyed by the number of faults.",
+        "description": "Downtime limits for runs with injected faults, keyed by the number of faults.",
         "propertyNames": { "pattern": format!("^[1-{FAULTS_MAX}]$") },
         "additionalProperties": with_faults,
     });

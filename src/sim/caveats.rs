@@ -19,16 +19,16 @@ pub const ASSUMPTION: &str = "assumption";
 pub struct Caveats {
     /// Input that could not be simulated. A gap that is not accepted turns `holds` into `undecided`.
     pub gaps: Vec<Gap>,
-    /// Values that the input did not give.
+    /// Values that were assumed because the imported manifests do not specify them.
     pub assumptions: Vec<Assumption>,
-    /// The number of workloads whose requests are judged.
+    /// The number of workloads that are checked for lost requests.
     pub coverage: Coverage,
     /// Whether an assumption that would flip the verdict turns `holds` into `undecided`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub strict: bool,
 }
 
-/// The number of workloads whose requests are judged.
+/// The number of workloads that are checked for lost requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -39,7 +39,7 @@ pub struct Coverage {
     pub with_clients: usize,
 }
 
-/// A value that the input did not give.
+/// A value that was assumed because the imported manifests do not specify it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -47,20 +47,20 @@ pub struct Assumption {
     /// The topic: `strategy`, `node-count`, `node-size`, `load-balancer`, `pre-stop`, `sigterm`, `start-up`,
     /// `keep-alive` or `request-rate`. Several assumptions may share one.
     pub id: &'static str,
-    /// What was assumed. The wording may change between releases.
+    /// Describes a value that was assumed because the input did not give it. The wording may change between releases.
     pub message: String,
     /// The scenario keys and the values that the import gave them, as TOML.
     pub values: BTreeMap<&'static str, String>,
-    /// The workloads, client groups (`app/group`) or node pools that it applies to, or `strategy`.
+    /// The workloads, clients (`app/group`) or node pools that an assumed value applies to, or `strategy`.
     pub of: Vec<String>,
     /// Whether the verdict would not be `holds` with a plausible worse value. Null if that was not tested, because the
     /// upgrade fails anyway or the worse value could not be simulated.
     pub flips_verdict: Option<bool>,
-    /// What happens with the worse value, or that it could not be simulated. Null if there is no reason for doubt.
+    /// How the upgrade fails if the assumed value is too optimistic, or that this could not be tested. Otherwise null.
     pub consequence: Option<String>,
-    /// The workloads that are at risk of dropping requests with the worse value.
+    /// The workloads that can drop requests if an assumed value is replaced by a less favorable one.
     pub affected: Vec<String>,
-    /// The command-line option that sets the real value.
+    /// The command-line option that replaces an assumed value with your cluster's real one.
     pub option: String,
 }
 

@@ -38,7 +38,7 @@ pub struct Outcome {
     /// The workloads that start with no replicas.
     #[serde(skip)]
     pub(crate) scaled_to_zero: Vec<String>,
-    /// Whether the upgrade met its objective.
+    /// Whether the upgrade stayed within the scenario's limits on lost requests, API downtime and etcd quorum loss.
     pub verdict: Verdict,
     /// The violated invariants, or the reasons why the verdict is undecided. Empty if the verdict is `holds`.
     pub reasons: Vec<Reason>,
@@ -87,16 +87,16 @@ pub struct ScenarioId {
     pub hash: String,
 }
 
-/// Whether a run met its objective.
+/// Whether a simulated upgrade stayed within the scenario's limits on lost requests, API downtime and etcd quorum loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// The upgrade met its objective.
+    /// The upgrade passed every check and stayed within the scenario's limits, such as on lost requests.
     Holds,
-    /// The upgrade violated an invariant or missed its objective.
+    /// The upgrade violated an invariant or exceeded one of the scenario's limits, such as on lost requests.
     Refuted,
-    /// A simulation limit was reached first, or a gap or assumption could hide a violation.
+    /// No verdict: the simulation hit its time or event limit, or unsimulated or assumed input could hide a failure.
     Undecided,
 }
 
@@ -181,7 +181,7 @@ impl Upgrade {
 pub struct Remark {
     /// Time of the message, in seconds since the start of the run.
     pub at_s: f64,
-    /// Text of the message.
+    /// Text of a message from the upgrade tool.
     pub text: String,
 }
 
@@ -216,7 +216,7 @@ pub struct Requests {
     pub abandoned: u64,
     /// Number of requests still in flight when the run ended.
     pub in_flight: u64,
-    /// Number of attempts, including retries.
+    /// Number of request attempts, including retries.
     pub attempts: u64,
     /// Expected number of lost requests, averaged over request arrival times for this run's cluster events.
     pub expected_lost: f64,
@@ -293,15 +293,15 @@ pub struct Latency {
 pub struct EtcdFigures {
     /// Number of times that etcd lost quorum.
     pub quorum_breaks: u64,
-    /// Total time without quorum, in seconds.
+    /// Total time that etcd had no quorum, in seconds.
     pub quorum_lost_s: f64,
     /// Number of leader elections won.
     pub leader_changes: u64,
-    /// Total time without a leader, in seconds.
+    /// Total time that etcd had no leader, in seconds.
     pub no_leader_s: f64,
     /// Lowest etcd failure tolerance: voting members up beyond those needed for quorum. Negative if quorum was lost.
     pub min_margin: i64,
-    /// Lowest number of voting members that were up.
+    /// Lowest number of voting etcd members that were up.
     pub min_members: u64,
 }
 

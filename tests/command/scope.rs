@@ -226,7 +226,8 @@ fn strict_fails_on_an_assumption_until_its_value_is_set() {
     let input = Input::new("app.yaml", &(workload("web", "") + &budget("web")));
     let ran = input.run(&["run"], &["--no-out", "--strict"]);
     assert_eq!(ran.code, 3, "{}", ran.text);
-    assert!(ran.text.contains("ASSUMED Clients of web open a new connection for each request"), "{}", ran.text);
+    let assumed = "ASSUMED Clients of workload `web` open a new connection for each request";
+    assert!(ran.text.contains(assumed), "{}", ran.text);
     assert!(ran.text.contains("assumed: strategy eks-managed"), "{}", ran.text);
     // Confirming the assumed value counts as setting it.
     let known = ["--set", "app.web.traffic.users.connections=new", "--strategy", "eks-managed"];
@@ -281,7 +282,8 @@ fn a_violation_that_only_the_assumed_load_balancer_causes_is_an_assumption() {
     "#;
     let input = Input::new("plan.toml", plan);
     let ran = input.run(&["run"], &[]);
-    assert!(ran.code == 0 && ran.text.contains("ASSUMED The load balancer of web has connection"), "{}", ran.text);
+    let assumed = "ASSUMED The load balancer of workload `web` has connection";
+    assert!(ran.code == 0 && ran.text.contains(assumed), "{}", ran.text);
     let explained = input.execute(&["explain", &input.result("output", "result.json").to_string_lossy()], &[]);
     assert_eq!(explained.code, 0, "{}", explained.text);
     assert_eq!(input.run(&["run"], &["--set", "app.web.load_balancer=elb-classic"]).code, 1, "it is known");

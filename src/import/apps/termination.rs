@@ -170,7 +170,7 @@ fn is_lame_duck(app: &App<'_>, container: At<'_>, lookup: &Lookup<'_>) -> bool {
 fn on_sigterm(app: &mut App<'_>, servers: &[At<'_>]) {
     let is_graceful = |container: &At<'_>| GRACEFUL_IMAGES.contains(&image_name(*container));
     if app.table.has("router") || !servers.is_empty() && servers.iter().all(is_graceful) {
-        app.table.guessed("on_sigterm", "\"close-idle\"", "this server is known to shut down gracefully");
+        app.table.guessed("on_sigterm", "\"close-idle\"", "this image is known to finish requests on SIGTERM");
     } else {
         let reason =
             "manifests do not specify SIGTERM handling; set \"drain\" if the process finishes in-flight requests";

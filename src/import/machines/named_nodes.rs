@@ -79,7 +79,8 @@ fn capacity(hosts: &[Host<'_>], used: fn(&Host<'_>) -> u32, usual: u32) -> Optio
 }
 
 fn zones(hosts: &[Host<'_>]) -> Known<u32> {
-    Known::guessed(hosts.len().clamp(1, ZONES) as u32, "the input has no Nodes, so nodes take the zones in turn")
+    let reason = "the input has no Node objects with zone labels; one zone per node, up to 3";
+    Known::guessed(hosts.len().clamp(1, ZONES) as u32, reason)
 }
 
 fn live_nodes(hosts: &[Host<'_>], taints: &[Taint]) -> Vec<LiveNode> {

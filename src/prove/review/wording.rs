@@ -13,12 +13,19 @@ pub(super) fn workload(subject: &str) -> &str {
     subject.split_once('/').map_or(subject, |(workload, _)| workload)
 }
 
-fn names(all: &[impl AsRef<str>]) -> String {
-    let mut names: Vec<&str> = all.iter().map(|name| workload(name.as_ref())).collect();
+/// The names after their kind, such as "workloads `a` and `b`".
+fn names(kind: &str, all: &[impl AsRef<str>]) -> String {
+    let mut names: Vec<String> = all.iter().map(|name| format!("`{}`", workload(name.as_ref()))).collect();
     names.dedup();
-    match names.split_at_checked(NAMES_MAX) {
-        Some((first, more @ [_, ..])) => format!("{} and {} more", first.join(", "), more.len()),
-        Some(_) | None => names.join(", "),
+    if names.len() > NAMES_MAX {
+        let more = names.len() - NAMES_MAX;
+        names.truncate(NAMES_MAX);
+        names.push(format!("{more} more"));
+    }
+    match names.as_slice() {
+        [] => format!("a {kind}"),
+        [only] => format!("{kind} {only}"),
+        [first @ .., last] => format!("{kind}s {} and {last}", first.join(", ")),
     }
 }
 
@@ -29,40 +36,41 @@ fn value(assumed: &Assumed, index: usize) -> &str {
 
 /// What was assumed of `subjects`. If `is_benign`, the benign value was simulated instead of the scenario's.
 pub(super) fn message(assumed: &Assumed, subjects: &[&String], is_benign: bool) -> String {
-    let (names, first) = (names(subjects), value(assumed, 0));
+    let kind = if matches!(assumed.topic, Topic::NodeCount | Topic::NodeSize) { "node pool" } else { "workload" };
+    let (names, first) = (names(kind, subjects), value(assumed, 0));
     match assumed.topic {
-        Topic::Strategy => format!("The upgrade strategy is {first}"),
-        Topic::NodeCount if is_benign => format!("Node pool {names} has twice the estimated {first} nodes"),
-        Topic::NodeCount => format!("Node pool {names} has {first} nodes"),
+        Topic::Strategy => format!("The upgrade strategy is `{first}`"),
+        Topic::NodeCount if is_benign => format!("The node count of {names} is twice the estimate of {first}"),
+        Topic::NodeCount => format!("The node count of {names} is {first}"),
         Topic::NodeSize => {
             let (twice, memory) = (if is_benign { "twice the estimated " } else { "" }, value(assumed, 1));
-            format!("Each node of pool {names} has {twice}{first}m CPU and {memory}Mi memory")
+            format!("Each node of {names} has {twice}{first}m CPU and {memory}Mi memory")
         }
         Topic::LoadBalancer if is_benign => format!("The load balancer of {names} has connection draining enabled"),
-        Topic::LoadBalancer => format!("The load balancer of {names} behaves like preset `{first}`"),
+        Topic::LoadBalancer => format!("The load balancer of {names} is simulated with the `{first}` preset"),
         Topic::PreStop => format!("Terminating pods of {names} keep serving for {first}"),
         Topic::Sigterm if first == "exit" => format!("Pods of {names} exit immediately on SIGTERM"),
         Topic::Sigterm => format!("Pods of {names} finish in-flight requests on SIGTERM"),
         Topic::StartUp => format!("Pods of {names} start serving within seconds"),
         Topic::KeepAlive => format!("Clients of {names} open a new connection for each request"),
-        Topic::RequestRate => format!("Each client group of {names} sends {first} requests per second"),
+        Topic::RequestRate => format!("Each simulated client sends {first} requests per second to {names}"),
     }
 }
 
 /// The worse value, as the start of a sentence.
 pub(super) fn condition(assumed: &Assumed, is_benign: bool) -> String {
     match assumed.topic {
-        Topic::Strategy => return format!("With {}", other_strategy(value(assumed, 0))),
-        Topic::NodeCount | Topic::NodeSize if is_benign => "With the estimate",
+        Topic::Strategy => return format!("If the upgrade strategy is `{}`", other_strategy(value(assumed, 0))),
+        Topic::NodeCount | Topic::NodeSize if is_benign => "With only the estimated node capacity",
         Topic::NodeCount => "With a third fewer nodes",
         Topic::NodeSize => "With nodes that are a third smaller",
-        Topic::LoadBalancer if is_benign => "Without it",
+        Topic::LoadBalancer if is_benign => "Without connection draining",
         Topic::LoadBalancer => "With a Classic ELB without connection draining",
-        Topic::PreStop => "If they stop immediately",
-        Topic::Sigterm => "If they exit immediately",
-        Topic::StartUp => "If they need up to 60 s",
+        Topic::PreStop => "If terminating pods stop serving immediately",
+        Topic::Sigterm => "If pods exit immediately on SIGTERM",
+        Topic::StartUp => "If pods need up to 60 s to start serving",
         Topic::KeepAlive => "With non-idempotent requests on keep-alive connections",
-        Topic::RequestRate => "At 10 times that rate",
+        Topic::RequestRate => "At 10 times the assumed request rate",
     }
     .to_owned()
 }
@@ -73,8 +81,8 @@ pub(super) fn harm(outcome: &Outcome, affected: &[String]) -> String {
         (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
             "the upgrade does not complete".to_owned()
         }
-        (UpgradeResult::Completed, [], Some(reason)) => format!("the `{}` check does not pass", reason.law),
-        (UpgradeResult::Completed, ..) => format!("{} can drop requests", names(affected)),
+        (UpgradeResult::Completed, [], Some(reason)) => format!("the upgrade fails the `{}` check", reason.law),
+        (UpgradeResult::Completed, ..) => format!("{} can drop requests", names("workload", affected)),
     }
 }
 

@@ -112,8 +112,8 @@ pub(in crate::scenario) fn app() -> Vec<(&'static str, Json)> {
 
 /// `cluster.allow_pending_pods`.
 pub(in crate::scenario) fn allow_pending_pods() -> Json {
-    let description = "Whether a pod that fits on no node before the upgrade starts out Pending. Otherwise the scenario \
-                       is rejected.";
+    let description = "Whether pods may be Pending when the simulation starts. If false, the scenario is rejected when \
+                       a pod cannot be scheduled on any node.";
     json!({ "type": "boolean", "default": false, "description": description })
 }
 

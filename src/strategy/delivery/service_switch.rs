@@ -18,8 +18,8 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
 };
 
 /// Source text for the defaults that stand in for values from an operator's runbook.
-const RUNBOOK: &str = "rollproof's choice: no tool sets a default for this step of a manual blue-green switch, so use \
-                       the value from your runbook";
+const RUNBOOK: &str = "rollproof's choice: an example value, because this strategy switches the Service's selector by \
+                       hand; set it to match your runbook";
 
 static ENTRY: Entry = Entry {
     name: "service-switch",
