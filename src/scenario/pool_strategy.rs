@@ -164,9 +164,8 @@ pub(super) fn schema() -> Json {
             let tools = names(POOL_TOOLS.iter().filter(|tool| tool.keys.contains(&key.as_str())));
             if let Some(fields) = schema.as_object_mut() {
                 fields.remove("default");
-                // The setting's own description ends with its default, which differs between tools.
-                let about = fields.get("description").and_then(Json::as_str).unwrap_or_default();
-                let about = about.split(" Default from:").next().unwrap_or_default();
+                let setting = tool.strategy.entry.settings.iter().find(|setting| setting.key == key);
+                let about = setting.map_or("", |setting| setting.about);
                 let name = tool.name();
                 let about = format!("Per-pool setting, available with {tools}. With strategy `{name}`: {about}");
                 fields.insert("description".to_owned(), json!(about));

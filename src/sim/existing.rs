@@ -35,11 +35,14 @@ pub(super) fn problems(world: &World) -> Vec<String> {
         let unready = pods.len() - pending - ready_pods(store, app) as usize;
         let are = |count: usize| if count == 1 { "is" } else { "are" };
         if pending > 0 {
-            problems.push(format!("{pending} of {wanted} pods of {name} {} Pending", are(pending)));
+            problems.push(format!("{pending} of {wanted} pods of workload {name} {} Pending", are(pending)));
         }
         if unready > 0 {
             let consequence = "replacements are assumed not to become Ready either";
-            problems.push(format!("{unready} of {wanted} pods of {name} {} not Ready; {consequence}", are(unready)));
+            problems.push(format!(
+                "{unready} of {wanted} pods of workload {name} {} not Ready; {consequence}",
+                are(unready)
+            ));
         }
         problems.extend(over_quota(world, app));
     }
@@ -51,5 +54,5 @@ pub(super) fn over_quota(world: &World, app: AppId) -> Option<String> {
     let (store, name) = (world.store(), &world.spec().apps[app].name);
     let is_short = store.pods_of(app).len() < store.deployments().now(app).replicas as usize;
     let quota = store.exceeded_quota(app).filter(|_| is_short)?;
-    Some(format!("{} {} rejects new pods of {name}", quota.kind, quota.name))
+    Some(format!("{} {} rejects new pods of workload {name}", quota.kind, quota.name))
 }

@@ -130,7 +130,7 @@ fn files_that_cannot_be_used_end_in_2_with_their_place_and_a_way_out() {
     }
     // Pods that fit on no node describe an unhealthy cluster, not unusable input.
     let (code, out, _) = told(&rollproof(files.path(), &["run", "large.yaml", "nodes.yaml"], ""));
-    assert!(code == 1 && out.contains("pods of web are Pending"), "{code} {out}");
+    assert!(code == 1 && out.contains("pods of workload web are Pending"), "{code} {out}");
 }
 
 /// A link may lead back to where it stands, or to a whole disk.

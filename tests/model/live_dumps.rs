@@ -100,7 +100,7 @@ fn pinned_pods_and_pods_that_tolerate_a_cordon_return_to_the_drained_node() {
 #[test]
 fn zone_anti_affinity_allows_one_pod_in_each_zone() {
     let outcome = outcome(&(nodes() + &web(3, &anti_affinity("web", "topology.kubernetes.io/zone", ""))));
-    assert_eq!(outcome.existing_problems, ["1 of 3 pods of web is Pending"]);
+    assert_eq!(outcome.existing_problems, ["1 of 3 pods of workload web is Pending"]);
     assert!(outcome.upgrade.is_blocked_by_pdb());
 }
 
@@ -121,7 +121,10 @@ fn a_spread_constraint_that_selects_other_pods_does_not_limit_these() {
              whenUnsatisfiable: DoNotSchedule, labelSelector: {{matchLabels: {{app: {app}}}}}}}]"
         )
     };
-    assert_eq!(outcome(&(nodes() + &web(4, &spread("web")))).existing_problems, ["2 of 4 pods of web are Pending"]);
+    assert_eq!(
+        outcome(&(nodes() + &web(4, &spread("web")))).existing_problems,
+        ["2 of 4 pods of workload web are Pending"]
+    );
     assert!(outcome(&(nodes() + &web(4, &spread("other")))).existing_problems.is_empty());
 }
 

@@ -63,7 +63,7 @@ fn a_taint_excludes_pods_that_do_not_tolerate_it() {
 #[test]
 fn anti_affinity_counts_pods_by_any_node_label() {
     let rule = "pod_anti_affinity = [{ apps = ['web'], topology = 'rack' }]";
-    assert_eq!(outcome(&web(3, rule)).existing_problems, ["1 of 3 pods of web is Pending"]);
+    assert_eq!(outcome(&web(3, rule)).existing_problems, ["1 of 3 pods of workload web is Pending"]);
     assert!(outcome(&web(2, rule)).existing_problems.is_empty());
 }
 
@@ -87,7 +87,7 @@ fn affinity_to_a_later_workload_is_satisfied_at_the_start_and_after_it_moves() {
 fn workloads_with_the_same_host_port_cannot_share_a_node() {
     let proxy = |port: &str| format!("[app.proxy]\nreplicas = 2\nhost_ports = ['{port}']\n");
     let problems = |port: &str| outcome(&(proxy(port) + &web(2, "host_ports = ['80/TCP']"))).existing_problems;
-    assert_eq!(problems("80/TCP"), ["1 of 2 pods of web is Pending"]);
+    assert_eq!(problems("80/TCP"), ["1 of 2 pods of workload web is Pending"]);
     assert!(problems("80/UDP").is_empty());
 }
 
@@ -95,7 +95,7 @@ fn workloads_with_the_same_host_port_cannot_share_a_node() {
 fn too_few_domains_limit_each_domain_to_the_skew() {
     let spread =
         |domains: u32| format!("topology_spread = [{{ apps = ['web'], topology = 'rack', min_domains = {domains} }}]");
-    assert_eq!(outcome(&web(4, &spread(3))).existing_problems, ["2 of 4 pods of web are Pending"]);
+    assert_eq!(outcome(&web(4, &spread(3))).existing_problems, ["2 of 4 pods of workload web are Pending"]);
     assert!(outcome(&web(4, &spread(2))).existing_problems.is_empty());
 }
 
@@ -104,7 +104,7 @@ fn only_a_visible_control_plane_is_a_topology_domain() {
     let apps = web(4, "spread = 'hosts'");
     assert!(outcome(&apps).existing_problems.is_empty());
     let visible = parse(&format!("{}{apps}", CLUSTER.replace("hidden = true", "hidden = false")));
-    assert_eq!(run(&visible, 1).existing_problems, ["1 of 4 pods of web is Pending"]);
+    assert_eq!(run(&visible, 1).existing_problems, ["1 of 4 pods of workload web is Pending"]);
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn a_quota_blocks_a_drain_only_if_it_rejects_the_replacement() {
         web(2, "pods = ['a', 'b']") + &format!("[[resource_quota]]\nname = 'pods'\nhard = {hard}\nper_pod.web = 1")
     };
     assert!(completes(&with_quota(2)));
-    assert!(blocker(&with_quota(1)).contains("ResourceQuota pods rejects new pods of web"));
+    assert!(blocker(&with_quota(1)).contains("ResourceQuota pods rejects new pods of workload web"));
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn a_cordoned_node_is_reported_and_takes_only_pods_that_tolerate_the_cordon() {
     let problems = |more: &str| {
         run(&parse(&format!("{cordoned}[app.web]\nnode_selector = 'disk=ssd'\n{more}")), 1).existing_problems
     };
-    assert_eq!(problems(""), ["node a is cordoned", "1 of 1 pods of web is Pending"]);
+    assert_eq!(problems(""), ["node a is cordoned", "1 of 1 pods of workload web is Pending"]);
     assert_eq!(problems("tolerations = '*'"), ["node a is cordoned"]);
 }
 
