@@ -218,13 +218,12 @@ fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
 /// Machines for clients inside the cluster, which the plan leaves alone.
 fn clients() -> Table {
     let mut table = Table::new("[[node_pool]]");
-    let reason = "extra node pool for simulated in-cluster clients";
-    for (key, value) in [
-        ("name", "\"clients\""),
-        ("count", "2"),
-        ("upgrade", "false"),
-        ("runs_apps", "false"),
-        ("in_load_balancer", "false"),
+    for (key, value, reason) in [
+        ("name", "\"clients\"", "an extra node pool hosts the simulated in-cluster clients"),
+        ("count", "2", "two extra nodes host the simulated in-cluster clients"),
+        ("upgrade", "false", "the nodes that host simulated clients are not upgraded"),
+        ("runs_apps", "false", "the nodes that host simulated clients run no workloads"),
+        ("in_load_balancer", "false", "the nodes that host simulated clients are not load balancer targets"),
     ] {
         table.guessed(key, value, reason);
     }

@@ -85,11 +85,16 @@ const FALLBACK: &str = "eks-managed";
 pub(super) fn strategy(cluster: &mut Cluster, plan: &Plan<'_>) -> Table {
     let mut table = Table::new("[strategy]");
     let found = cluster.strategy.clone().unwrap_or_else(|| {
-        let reason = "EKS managed node groups (the input names no provider or upgrade tool; change with --strategy)";
+        let reason = "the input names no provider or upgrade tool; change with --strategy";
         Strategy { name: Known::guessed(FALLBACK, reason), rows: Vec::new() }
     });
     let tools = Tools { detected: found.name.value, chosen: plan.strategy.unwrap_or(found.name.value) };
-    table.row("name", quoted(tools.chosen), plan.strategy.map_or(found.name.origin, |_| Origin::Asked("--strategy")));
+    let origin = match found.name.origin {
+        _ if plan.strategy.is_some() => Origin::Asked("--strategy"),
+        Origin::Guessed(evidence) => Origin::guess(format!("this upgrade tool, because {evidence}")),
+        origin @ (Origin::Taken(_) | Origin::Asked(_)) => origin,
+    };
+    table.row("name", quoted(tools.chosen), origin);
     if are_related(tools.detected, tools.chosen) {
         let settings = catalog::find(tools.chosen).map_or(&[][..], |strategy| strategy.entry.settings);
         table.rows.extend(found.rows.into_iter().filter(|row| settings.iter().any(|setting| setting.key == row.key)));

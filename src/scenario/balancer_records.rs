@@ -200,7 +200,7 @@ static ELB_CLASSIC_SETTINGS: [Setting; 14] = api(&Api {
     connect_retry: "\"0s\"",
     retry: ELB_RETRY,
     propagation: "{ uniform = [\"1s\", \"3s\"] }",
-    propagation_source: estimate!("a Classic ELB acts on health check results within seconds"),
+    propagation_source: estimate!("a Classic ELB applies health and registration changes within seconds"),
     deregistration: "{ uniform = [\"1s\", \"5s\"] }",
     lease: "\"0s\"",
     lease_source: NO_LEASE,

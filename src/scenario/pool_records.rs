@@ -130,7 +130,8 @@ static EC2: Section = Section {
 };
 static EC2_SETTINGS: [Setting; 6] = machine(&Machine {
     source: estimate!(
-        "EC2 boots in 20 to 60 s and kOps nodeup takes 60 to 150 s; kops issue 6349 reports 2 to 3 minutes in total"
+        "all start-up steps of a kOps node on EC2 add up to 2 to 3 minutes (kops issue 6349), of which boot is 20 to \
+         60 s and nodeup 60 to 150 s"
     ),
     shutdown: "{ uniform = [\"5s\", \"30s\"] }",
     launch: "{ uniform = [\"10s\", \"40s\"] }",

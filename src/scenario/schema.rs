@@ -37,7 +37,7 @@ pub fn schema() -> Json {
         "strict": {
             "type": "boolean",
             "default": false,
-            "description": "Whether an assumption that would flip the verdict turns HOLDS into UNDECIDED (--strict).",
+            "description": "Whether to exit 3 when the upgrade passes only if an assumed value is right (--strict).",
         },
         "cluster": cluster(),
         "node_pool": { "type": "array", "items": pool() },

@@ -23,7 +23,7 @@ pub struct Caveats {
     pub assumptions: Vec<Assumption>,
     /// The number of workloads that are checked for lost requests.
     pub coverage: Coverage,
-    /// Whether an assumption that would flip the verdict turns `holds` into `undecided`.
+    /// Whether the verdict is `undecided` when the upgrade passes only if an assumed value is right (`--strict`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub strict: bool,
 }
@@ -53,8 +53,8 @@ pub struct Assumption {
     pub values: BTreeMap<&'static str, String>,
     /// The workloads, clients (`app/group`) or node pools that an assumed value applies to, or `strategy`.
     pub of: Vec<String>,
-    /// Whether the verdict would not be `holds` with a plausible worse value. Null if that was not tested, because the
-    /// upgrade fails anyway or the worse value could not be simulated.
+    /// Whether the upgrade fails when this assumed value is replaced by a plausible worse one. Null if that was not
+    /// tested, because the upgrade fails anyway or the worse value could not be simulated.
     pub flips_verdict: Option<bool>,
     /// How the upgrade fails if the assumed value is too optimistic, or that this could not be tested. Otherwise null.
     pub consequence: Option<String>,

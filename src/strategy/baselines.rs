@@ -24,7 +24,7 @@ const fn entry(entry: &'static Entry, build: fn(&Values) -> Box<dyn super::Actor
     StrategyEntry { entry, build, target: Target::Needed, hides_etcd: false }
 }
 
-const OURS: &str = "rollproof's choice: this default is meant to demonstrate an unsafe upgrade";
+const OURS: &str = "rollproof's choice: this strategy is a deliberately unsafe example, not a real tool";
 const SKEW: &str =
     "Kubernetes documentation, \"Version Skew Policy\": drain a node before a minor version upgrade of its kubelet";
 
