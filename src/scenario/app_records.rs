@@ -153,7 +153,7 @@ static APP_SETTINGS: [Setting; 26] = [
         "start_up",
         "{ uniform = [\"500ms\", \"2s\"] }",
         "Time from the start of the container's process until it accepts connections.",
-        estimate!("a container starts listening after the start-up time of a small web server"),
+        estimate!("a small web server typically starts listening within 2 s"),
     ),
     dist(
         "image_pull",

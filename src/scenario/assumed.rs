@@ -213,7 +213,12 @@ pub(super) fn schema() -> Json {
     let of = json!({ "type": "array", "items": { "type": "string" }, "description": of });
     let entries = |topic: Topic| {
         let about = format!("The import assumed {}, because the manifests do not specify it.", subject_matter(topic));
-        let value = |key: &&'static str| (*key, json!({ "description": format!("{about} Value of `{key}`.") }));
+        let value = |key: &&'static str| {
+            (
+                *key,
+                json!({ "description": format!("{about} This is the value that it chose for the setting `{key}`.") }),
+            )
+        };
         let mut keys: Vec<(&str, Json)> = topic.keys().iter().map(value).collect();
         keys.extend((topic != Topic::Strategy).then(|| (OF, of.clone())));
         let required: Vec<&str> = keys.iter().map(|(key, _)| *key).collect();

@@ -87,7 +87,8 @@ static MAX_API_DEGRADED: Optional = Optional {
 static MAX_API_DEGRADED_SETTING: [Setting; 1] = [span(
     "max_api_degraded",
     "\"0s\"",
-    "Maximum total time in which some Kubernetes API requests can fail while others succeed. `any` means no limit.",
+    "The upgrade is refuted if the Kubernetes API is partly unavailable for longer than this in total. `any` \
+     means no limit.",
     OURS,
 )];
 

@@ -56,7 +56,7 @@ pub struct Assumption {
     /// Whether the upgrade fails when this assumed value is replaced by a plausible worse one. Null if that was not
     /// tested, because the upgrade fails anyway or the worse value could not be simulated.
     pub flips_verdict: Option<bool>,
-    /// How the upgrade fails if the assumed value is too optimistic, or that this could not be tested. Otherwise null.
+    /// What happens with a worse value than the assumed one. Null if that is harmless or was not tested.
     pub consequence: Option<String>,
     /// The workloads that can drop requests if an assumed value is replaced by a less favorable one.
     pub affected: Vec<String>,

@@ -311,15 +311,15 @@ pub struct EtcdFigures {
 pub struct RestoreFigures {
     /// Time of the restore, in seconds since the start of the run.
     pub at_s: f64,
-    /// Age of the snapshot when it was restored, in seconds.
+    /// Age of the etcd snapshot when it was restored, in seconds.
     pub snapshot_age_s: f64,
-    /// Number of writes made after the snapshot, which the restore discarded.
+    /// Number of writes made after the etcd snapshot, which the restore discarded.
     pub lost_writes: u64,
-    /// Number of pods created after the snapshot, whose objects the restore removed.
+    /// Number of pods created after the etcd snapshot, whose objects the restore removed.
     pub pods_gone: u64,
-    /// Number of pods deleted after the snapshot, whose objects the restore brought back.
+    /// Number of pods deleted after the etcd snapshot, whose objects the restore brought back.
     pub pods_back: u64,
-    /// Number of nodes that joined after the snapshot and must register again.
+    /// Number of nodes that joined after the etcd snapshot, and must register again after its restore.
     pub nodes_gone: u64,
 }
 

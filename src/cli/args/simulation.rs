@@ -125,7 +125,7 @@ pub(crate) struct Prove {
     #[arg(long, value_name = "RATE", value_parser = values::per_hour, help_heading = FAULTS)]
     pub(crate) faults_per_hour: Option<f64>,
 
-    /// Test every fault injection point, instead of one from each group of equivalent points
+    /// Inject each fault on every target at every time, not only once for similar nodes, pods and upgrade steps
     #[arg(long, help_heading = FAULTS)]
     pub(crate) all: bool,
 

@@ -15,7 +15,7 @@ use crate::sim::outcome::{Reason, Verdict};
 pub static FORMAT: Format = Format {
     name: "junit",
     file: "junit.xml",
-    about: "JUnit XML with one test case per invariant (run) or per search stage (prove)",
+    about: "JUnit XML with one test case per invariant of a run, or per step of a proof",
     of_proofs: true,
     render,
 };

@@ -18,8 +18,7 @@ pub static SERVICE_SWITCH: DeliveryEntry = DeliveryEntry {
 };
 
 /// Source text for the defaults that stand in for values from an operator's runbook.
-const RUNBOOK: &str = "rollproof's choice: an example value, because this strategy switches the Service's selector by \
-                       hand; set it to match your runbook";
+const RUNBOOK: &str = "rollproof's choice: an example for a manual blue-green switch; set it to match your runbook";
 
 static ENTRY: Entry = Entry {
     name: "service-switch",
