@@ -44,12 +44,12 @@ pub struct Coverage {
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Assumption {
-    /// The topic: `strategy`, `node-count`, `node-size`, `load-balancer`, `pre-stop`, `sigterm`, `start-up`,
+    /// What is assumed: `strategy`, `node-count`, `node-size`, `load-balancer`, `pre-stop`, `sigterm`, `start-up`,
     /// `keep-alive` or `request-rate`. Several assumptions may share one.
     pub id: &'static str,
     /// Describes a value that was assumed because the input did not give it. The wording may change between releases.
     pub message: String,
-    /// The scenario keys and the values that the import gave them, as TOML.
+    /// The settings that were assumed because the manifests do not give them, each with its value as TOML.
     pub values: BTreeMap<&'static str, String>,
     /// The workloads, clients (`app/group`) or node pools that an assumed value applies to, or `strategy`.
     pub of: Vec<String>,

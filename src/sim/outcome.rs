@@ -295,11 +295,11 @@ pub struct EtcdFigures {
     pub quorum_breaks: u64,
     /// Total time that etcd had no quorum, in seconds.
     pub quorum_lost_s: f64,
-    /// Number of leader elections won.
+    /// Number of times that etcd elected a leader.
     pub leader_changes: u64,
     /// Total time that etcd had no leader, in seconds.
     pub no_leader_s: f64,
-    /// Lowest etcd failure tolerance: voting members up beyond those needed for quorum. Negative if quorum was lost.
+    /// Lowest etcd failure tolerance: how many more members could have failed. Negative if quorum was lost.
     pub min_margin: i64,
     /// Lowest number of voting etcd members that were up.
     pub min_members: u64,

@@ -324,7 +324,7 @@ pub(crate) struct Explain {
 /// `rollproof fidelity`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Fidelity {
-    /// Measurement files in JSON Lines format [default: the built-in measurements]
+    /// Real-cluster measurements to compare the simulation with, as JSON Lines [default: the built-in ones]
     #[arg(long, value_name = "FILE", num_args = 1..)]
     pub(crate) measured: Vec<PathBuf>,
 

@@ -102,9 +102,10 @@ fn of_claim(claim: At<'_>, lookup: &Lookup<'_>) -> Known<Binding> {
     };
     match provisioner {
         Some(at) => Known::taken(binding, at.spot()),
-        None if binding == Binding::Zone => {
-            Known::guessed(binding, "zonal disk (the StorageClass is not in the input)")
-        }
+        None if binding == Binding::Zone => Known::guessed(
+            binding,
+            "each pod has a zonal disk with default timings (the StorageClass is not in the input)",
+        ),
         None => Known::guessed(binding, "based on the name of the StorageClass, which is not in the input"),
     }
 }

@@ -255,7 +255,7 @@ const WEBHOOK_RULE: Schema = &[
     gap(
         "resources",
         "this webhook exists to refuse or delay evictions, but the simulated one allows them all",
-        "check that the webhook lets a drain finish",
+        "check that this admission webhook does not deny the evictions of a node drain",
     )
     .when(|field| field.at.items().all(|resource| resource.text() == Some("pods/eviction"))),
     irrelevant("apiVersions", "the resources that an upgrade writes have one version"),
