@@ -60,6 +60,7 @@ pub(super) fn holds() -> Outcome {
         faults_fired: Vec::new(),
         existing_problems: Vec::new(),
         scaled_to_zero: Vec::new(),
+        impact: Default::default(),
         verdict: Verdict::Holds,
         reasons: Vec::new(),
         findings: Vec::new(),

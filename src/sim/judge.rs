@@ -61,6 +61,7 @@ pub(super) fn outcome(
         faults_fired: if run.brief { Vec::new() } else { run.faults.fired(&run.world, run.drivers.ended_at()) },
         existing_problems: run.existing_problems.to_vec(),
         scaled_to_zero: scenario.spec.apps.iter().filter(|app| app.replicas == 0).map(|app| app.name.clone()).collect(),
+        impact: run.impact(),
         verdict,
         reasons,
         findings: Vec::new(),

@@ -11,9 +11,11 @@ mod existing;
 mod faults;
 pub mod findings;
 mod follow;
+pub(crate) mod impact;
 #[cfg(test)]
 mod initial_nodes_tests;
 mod judge;
+mod occupants;
 pub mod outcome;
 mod progress;
 mod record;
@@ -24,6 +26,7 @@ pub mod sweep;
 
 pub use branch::{Begun, Held};
 pub(crate) use existing::existing_problems;
+pub(crate) use faults::{Arrivals, Scripted};
 pub use follow::Calm;
 pub use outcome::Outcome;
 pub use simulation::{Finished, InternalError, Simulation, Watch, run, settles_within};

@@ -28,6 +28,7 @@ mod platforms;
 mod pool_strategies;
 mod probes;
 mod public_cases;
+mod risks;
 mod rollouts;
 mod sanity;
 mod scheduling;
