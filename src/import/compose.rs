@@ -47,7 +47,7 @@ pub(super) fn compose(
     let lookup = Lookup::new(objects);
     for app in &mut apps {
         head(app);
-        pod::rows(app, objects, &lookup);
+        pod::rows(app, &lookup);
         mesh::rows(app, &lookup, cluster.version.as_ref().map(|version| version.value));
         rollout::rows(app);
         volumes::rows(app, &lookup);
@@ -78,7 +78,11 @@ pub(super) fn compose(
     affinity::rows(&mut apps, objects, &inventory);
     for app in &mut apps {
         placement::rows(app, &inventory);
-        live::rows(app, &inventory, quotas.iter().any(|(namespace, _)| *namespace == app.object.namespace));
+        live::rows(
+            app,
+            &inventory,
+            quotas.binary_search_by_key(&app.object.namespace, |(namespace, _)| namespace).is_ok(),
+        );
         replicas(app);
     }
     messages.extend(without_traffic(&apps));
@@ -111,10 +115,10 @@ fn without_traffic(apps: &[App<'_>]) -> Option<Message> {
 
 /// Puts apps of operators among the others, each with a name of its own.
 fn add<'a>(apps: &mut Vec<App<'a>>, more: Vec<App<'a>>) {
+    let mut names = super::naming::Names::without(&apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>());
     for mut app in more {
-        let taken: Vec<&str> = apps.iter().map(|app| app.name.as_str()).collect();
         let kind = format!("{}-{}", app.object.word.to_lowercase(), app.object.name);
-        app.name = super::naming::Names::without(&taken).give(&[&kind]);
+        app.name = names.give(&[&kind]);
         app.table = Table::new(format!("[app.{}]", app.name));
         app.table.object = Some(format!("{} {}/{}", app.object.word, app.object.namespace, app.object.name));
         apps.push(app);
