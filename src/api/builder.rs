@@ -145,6 +145,8 @@ impl ScenarioBuilder {
             put(&mut strategy, "name", text(&name));
             put(&mut root, "strategy", ValueKind::Table(strategy));
         }
-        scenario::parse_with("built.toml", &document(&root), (&self.overrides, None), &self.own)
+        let built = scenario::parse_with("built.toml", &document(&root), (&self.overrides, None), &self.own)?;
+        // No such file exists, so findings must not point at it.
+        Ok(built.with_locations([]))
     }
 }

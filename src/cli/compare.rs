@@ -1,7 +1,8 @@
 //! `rollproof compare`: simulates the variants of a scenario on the same seeds, and writes the reports.
 
-use rollproof::prove::compare::{Comparison, Variant, compare_grid, draw_part};
+use rollproof::prove::compare::{Comparison, RiskOptions, Variant, compare_risks, draw_part};
 use rollproof::prove::drawn::Drawn;
+use rollproof::prove::risk::FailureRate;
 use rollproof::prove::{Failed, Work};
 use rollproof::report::compare_plot::DrawError;
 use rollproof::report::heat_map::HeatMap;
@@ -47,6 +48,7 @@ pub(crate) fn compare_with(
     shards: Option<Joined<Drawn>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
+    let risk = risk_options(asked)?;
     let Input { base, grid, variants } = match &shards {
         Some(shards) => from_shards(shards)?,
         None => read(asked, terminal)?,
@@ -69,7 +71,7 @@ pub(crate) fn compare_with(
         return part::keep(&folder?, &note, &format!("{runs} runs"), terminal);
     }
     let mut found = with_work(asked, terminal, &mut journal, |work| {
-        compare_grid(&base, &variants, &grid, asked.seeds, asked.confidence, work)
+        compare_risks(&base, &variants, &grid, asked.seeds, asked.confidence, risk.as_ref(), work)
     })?;
     found.settings.clone_from(&asked.plan.overrides);
     found.command = command(asked);
@@ -85,6 +87,28 @@ pub(crate) fn compare_with(
     let page = |on: &Terminal| compare_text::within(&found, on.columns().unwrap_or_default(), on.color());
     answer::show((args, terminal), &found, page, written)?;
     Ok(found.verdict().into())
+}
+
+/// The options for `--faults 1`, or `None` without it.
+fn risk_options(asked: &Compare) -> Result<Option<RiskOptions>, Failure> {
+    let mut options = RiskOptions::default();
+    if asked.faults == 0 {
+        let help = "add --faults 1 to rank the variants by their risk under one fault";
+        return match asked.kinds.is_empty() && asked.mtbf.is_none() && asked.bound.is_none() {
+            true => Ok(None),
+            false => Err(Failure::Input(format!("error: --kinds, --mtbf and --bound need faults\n  help: {help}"))),
+        };
+    }
+    if !asked.kinds.is_empty() {
+        options.proof.kinds = super::prove::fault_kinds(&asked.kinds)?;
+    }
+    options.proof.confidence = asked.confidence;
+    options.proof.bound = asked.bound.unwrap_or(options.proof.bound);
+    options.failure_rate = asked.mtbf.map(|mtbf| FailureRate::MtbfS(mtbf.as_secs_f64())).unwrap_or_default();
+    match options.proof.mistake() {
+        Some(mistake) => Err(Failure::Input(format!("error: {mistake}"))),
+        None => Ok(Some(options)),
+    }
 }
 
 /// Calls `run` with the requested threads, a progress bar and the journal.
@@ -105,11 +129,14 @@ fn with_work<R>(
 fn question(base: &Scenario, variants: &[Variant], asked: &Compare) -> String {
     let plans: Vec<(&str, &str)> =
         variants.iter().map(|variant| (variant.name.as_str(), variant.plan.hash.as_str())).collect();
-    json!({
+    let mut question = json!({
         "scenario": base.hash, "plans": plans, "seeds": asked.seeds, "confidence": asked.confidence,
         "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
-    })
-    .to_string()
+    });
+    if asked.faults > 0 {
+        question["risk"] = json!([asked.kinds, asked.bound, asked.mtbf.map(|mtbf| mtbf.as_nanos())]);
+    }
+    question.to_string()
 }
 
 /// The words of the command that reproduces this comparison.
@@ -125,6 +152,12 @@ fn command(asked: &Compare) -> Vec<String> {
     asked.vary.iter().for_each(|vary| option("--vary", vary.clone()));
     option("--seeds", asked.seeds.to_string());
     option("--confidence", asked.confidence.to_string());
+    if asked.faults > 0 {
+        option("--faults", asked.faults.to_string());
+        option("--kinds", asked.kinds.join(","));
+        option("--mtbf", asked.mtbf.map(|mtbf| mtbf.to_string()).unwrap_or_default());
+        option("--bound", asked.bound.map(|bound| bound.to_string()).unwrap_or_default());
+    }
     option("--write", asked.write.iter().map(|format| format.name).collect::<Vec<_>>().join(","));
     words
 }

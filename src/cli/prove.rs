@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use rollproof::fault::FaultEntry;
 use rollproof::prove::certificate::CertificateFile;
 use rollproof::prove::risk::FailureRate;
 use rollproof::prove::search::Course;
@@ -126,16 +127,22 @@ fn written(
     Ok(plain.command)
 }
 
+fn unknown_name(error: &dyn std::fmt::Display, nearest: Option<&str>, list: &str) -> Failure {
+    let help = nearest.map_or_else(
+        || format!("run `rollproof list {list}` to see the valid names"),
+        |name| format!("did you mean `{name}`?"),
+    );
+    Failure::Input(format!("error: {}\n  help: {help}", escaped(&error.to_string())))
+}
+
+/// Resolves the names and sets of `--kinds`.
+pub(super) fn fault_kinds(names: &[String]) -> Result<Vec<&'static FaultEntry>, Failure> {
+    ask::kinds(names).map_err(|error| unknown_name(&error, error.nearest, "faults"))
+}
+
 fn ask(asked: &Prove) -> Result<Ask, Failure> {
-    let unknown = |error: &dyn std::fmt::Display, nearest: Option<&str>, list: &str| {
-        let help = nearest.map_or_else(
-            || format!("run `rollproof list {list}` to see the valid names"),
-            |name| format!("did you mean `{name}`?"),
-        );
-        Failure::Input(format!("error: {}\n  help: {help}", escaped(&error.to_string())))
-    };
-    let kinds = ask::kinds(&asked.kinds).map_err(|error| unknown(&error, error.nearest, "faults"))?;
-    let laws = ask::laws(&asked.laws).map_err(|error| unknown(&error, error.nearest, "invariants"))?;
+    let kinds = fault_kinds(&asked.kinds)?;
+    let laws = ask::laws(&asked.laws).map_err(|error| unknown_name(&error, error.nearest, "invariants"))?;
     let ask = Ask {
         faults: asked.faults,
         kinds,

@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
 use super::control::{ControlRuns, Injected, Sample, Trial, Worst};
@@ -40,6 +40,8 @@ pub(super) struct Classifier {
     explicit: BTreeSet<&'static str>,
     /// The workloads whose findings the scenario accepts, each with the accepted severity.
     accepted: BTreeSet<(AppId, Severity)>,
+    /// The workloads that have their own limit on the time at risk.
+    workload_limits: BTreeMap<AppId, Span>,
     /// Whether residual risks also refute the plan.
     strict: bool,
     /// Whether a provider runs the control plane and the input says nothing about it.
@@ -101,6 +103,7 @@ impl Classifier {
             objective: plan.objective.clone(),
             explicit: explicit_limits(plan, faults),
             accepted: accepted_harm(plan),
+            workload_limits: plan.workload_limits().clone(),
             strict: plan.strict,
             assumed_control_plane: plan.spec.control_plane.managed && plan.layout.control_plane.hidden,
         }
@@ -109,7 +112,14 @@ impl Classifier {
     /// The same rules for a minimized scenario.
     pub(super) fn for_smaller(&self, plan: &Scenario) -> Classifier {
         let (objective, explicit) = (self.objective.clone(), self.explicit.clone());
-        Classifier { controls: ControlRuns::new(plan), objective, explicit, accepted: accepted_harm(plan), ..*self }
+        Classifier {
+            controls: ControlRuns::new(plan),
+            objective,
+            explicit,
+            accepted: accepted_harm(plan),
+            workload_limits: plan.workload_limits().clone(),
+            ..*self
+        }
     }
 
     /// Removes the violations that do not refute the plan from `outcome`, and updates its verdict.
@@ -223,12 +233,14 @@ impl Classifier {
         let is_accepted =
             accepts(Severity::Outage) || excess.measure == Measure::TimeAtRisk && accepts(Severity::Errors);
         // The cluster's time at risk includes that of accepted workloads.
-        if is_accepted && !self.accepted.is_empty() {
+        if is_accepted && !self.accepted.is_empty() || excess.app.is_none() && !self.workload_limits.is_empty() {
             return false;
         }
         let control = excess.among(controls);
         let never_recovers = controls.cost.lasts && !control.is_zero();
-        let limit = self.objective.max_exposed.unwrap_or_default() + Span::nanos(with_tolerance(control.as_nanos()));
+        let own = excess.app.and_then(|app| self.workload_limits.get(&app).copied());
+        let limit =
+            own.or(self.objective.max_exposed).unwrap_or_default() + Span::nanos(with_tolerance(control.as_nanos()));
         !never_recovers && excess.observed > limit
     }
 

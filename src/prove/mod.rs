@@ -21,7 +21,6 @@ pub mod counterexample;
 pub mod drawn;
 mod edit;
 pub mod explain;
-pub mod fault_ranking;
 mod findings;
 mod flaws;
 mod forks;

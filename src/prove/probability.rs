@@ -14,3 +14,7 @@ pub(super) fn optional<S: Serializer>(probability: &Option<f64>, to: S) -> Resul
 pub(super) fn interval<S: Serializer>(interval: &[f64; 2], to: S) -> Result<S::Ok, S::Error> {
     interval.map(|limit| limit as f32).serialize(to)
 }
+
+pub(super) fn optional_interval<S: Serializer>(interval: &Option<[f64; 2]>, to: S) -> Result<S::Ok, S::Error> {
+    interval.map(|limits| limits.map(|limit| limit as f32)).serialize(to)
+}

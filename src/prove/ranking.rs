@@ -9,8 +9,10 @@ use std::cmp::Ordering;
 
 use serde::Serialize;
 
-use super::compare::{Pair, Row};
+use super::compare::{Pair, Row, VariantRisk};
 use super::drawn::{Drawn, nanos};
+use super::probability;
+use super::risk::Chance;
 use crate::statistics::{holm, paired};
 
 /// A figure in which variants can differ.
@@ -28,10 +30,15 @@ pub enum Figure {
     Length,
     /// Node-hours above the cluster's normal size.
     ExtraNodeHours,
+    /// The chance per upgrade that one fault triggers a flaw.
+    FlawChance,
+    /// The chance per upgrade that one fault triggers a residual risk.
+    ResidualChance,
 }
 
 /// The ranking criteria, most important first.
-const CRITERIA: [Figure; 4] = [Figure::Refuted, Figure::Completed, Figure::Exposure, Figure::Length];
+const CRITERIA: [Figure; 6] =
+    [Figure::Refuted, Figure::Completed, Figure::Exposure, Figure::FlawChance, Figure::ResidualChance, Figure::Length];
 /// The figures that are reported for tied variants if they differ significantly.
 const TRADE_OFFS: [Figure; 3] = [Figure::Exposure, Figure::Length, Figure::ExtraNodeHours];
 
@@ -43,6 +50,17 @@ pub struct Difference {
     pub figure: Figure,
     /// Confidence interval of the median difference. `None` if there are too few seeds, or if the figure counts seeds.
     pub interval: Option<(f64, f64)>,
+    /// For a chance, the range of its difference that the confidence intervals of both variants allow. `None` for other
+    /// figures, or if a variant's risk was not measured.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "probability::optional_interval")]
+    pub chance_interval: Option<[f64; 2]>,
+}
+
+impl Difference {
+    /// Whether the second variant's amount or chance is higher beyond doubt.
+    fn is_positive(&self) -> bool {
+        self.interval.is_some_and(|(low, _)| low > 0.0) || self.chance_interval.is_some_and(|[low, _]| low > 0.0)
+    }
 }
 
 /// A variant that is not significantly worse than the first in the ranking.
@@ -70,6 +88,8 @@ pub enum NoWinner {
     ObjectivesNotMet,
     /// It is not significantly better than every other variant.
     Tie,
+    /// The risk under one fault was requested, but could not be measured for a variant that is safe without faults.
+    RiskNotMeasured,
 }
 
 /// How the first row compares with the others.
@@ -87,6 +107,8 @@ enum Measure {
     Success(fn(&Row, &Drawn) -> bool),
     /// An amount in billionths, of which less is better. Compared by the median difference where both runs have one.
     Amount(fn(&Drawn) -> Option<u64>),
+    /// Not a figure of a run, but a chance from the variant's proof. `None` if the proof found no such harm.
+    Chance(fn(&VariantRisk) -> Option<Chance>),
 }
 
 impl Figure {
@@ -99,6 +121,8 @@ impl Figure {
             Figure::ExtraNodeHours => {
                 Measure::Amount(|run| run.ending.is_final().then(|| nanos(run.extra_node_hours())))
             }
+            Figure::FlawChance => Measure::Chance(|risk| risk.flaw_total),
+            Figure::ResidualChance => Measure::Chance(|risk| risk.residual_total),
         }
     }
 
@@ -111,17 +135,44 @@ impl Figure {
             Figure::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
             Figure::Length => by(|row| row.seconds.median),
             Figure::ExtraNodeHours => by(|row| row.extra_node_hours),
+            Figure::FlawChance => by(|row| chance_rank(row, |risk| risk.flaw_total)),
+            Figure::ResidualChance => by(|row| chance_rank(row, |risk| risk.residual_total)),
         }
     }
 
     fn difference(self, first: &Row, second: &Row, confidence: f64) -> Difference {
-        let Measure::Amount(amount) = self.measure() else { return Difference { figure: self, interval: None } };
+        let unknown = Difference { figure: self, interval: None, chance_interval: None };
+        let amount = match self.measure() {
+            Measure::Success(_) => return unknown,
+            Measure::Chance(of) => {
+                let chances = first.risk.as_ref().map(of).zip(second.risk.as_ref().map(of));
+                return Difference { chance_interval: chances.map(|(one, other)| chance_range(one, other)), ..unknown };
+            }
+            Measure::Amount(amount) => amount,
+        };
         let both = first.runs.iter().zip(&second.runs);
         let differences: Vec<i64> =
             both.filter_map(|(one, other)| Some(amount(other)? as i64 - amount(one)? as i64)).collect();
         let interval = paired::median_interval(&differences, confidence);
-        Difference { figure: self, interval: interval.map(|(low, high)| (low as f64 / 1e9, high as f64 / 1e9)) }
+        Difference { interval: interval.map(|(low, high)| (low as f64 / 1e9, high as f64 / 1e9)), ..unknown }
     }
+}
+
+/// Sorts variants without such harm first, and those whose risk was not measured last.
+fn chance_rank(row: &Row, of: fn(&VariantRisk) -> Option<Chance>) -> f64 {
+    row.risk.as_ref().map_or(f64::INFINITY, |risk| of(risk).map_or(-1.0, |it| it.chance))
+}
+
+/// The range of `second - first`. A chance is `None` if the proof found no such harm.
+fn chance_range(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
+    // If no sampled run hit a window, its interval starts at zero, but its estimate is a known lower limit.
+    let range = |chance: Option<Chance>| match chance.map(|it| (it.chance, it.chance_interval)) {
+        None => [0.0; 2],
+        Some((at_least, [0.0, high])) => [at_least, high],
+        Some((_, interval)) => interval,
+    };
+    let ([first_low, first_high], [second_low, second_high]) = (range(first), range(second));
+    [second_low - first_high, second_high - first_low]
 }
 
 /// The first criterion in which two variants differ.
@@ -130,7 +181,7 @@ fn deciding(one: &Row, other: &Row) -> Option<Figure> {
 }
 
 /// Sorts the rows, best first, and compares the first with each of the others.
-pub(super) fn rank(rows: &mut [Row], confidence: f64) -> Ranking {
+pub(super) fn rank(rows: &mut [Row], confidence: f64, needs_risks: bool) -> Ranking {
     // Cost and names break exact ties, so that the order of the input does not matter.
     rows.sort_by(|one, other| {
         let figure = deciding(one, other).unwrap_or(Figure::ExtraNodeHours);
@@ -140,7 +191,7 @@ pub(super) fn rank(rows: &mut [Row], confidence: f64) -> Ranking {
     let Some((first, others)) = rows.split_first() else { return Ranking::default() };
     let p_values_of = |figure: Figure| match figure.measure() {
         Measure::Success(succeeds) => p_values(rows, succeeds),
-        Measure::Amount(_) => Vec::new(),
+        Measure::Amount(_) | Measure::Chance(_) => Vec::new(),
     };
     let p_by_criterion = CRITERIA.map(|figure| (figure, p_values_of(figure)));
     let is_refuted: fn(&Row, &Drawn) -> bool = |_, run| run.refuted;
@@ -149,7 +200,7 @@ pub(super) fn rank(rows: &mut [Row], confidence: f64) -> Ranking {
         let difference = |figure: Figure| figure.difference(first, other, confidence);
         let is_significant = |lead: &Difference| {
             let p = p_by_criterion.iter().find(|(figure, _)| *figure == lead.figure).and_then(|(_, p)| p.get(index));
-            p.map_or(lead.interval.is_some_and(|(low, _)| low > 0.0), |p| *p <= 1.0 - confidence)
+            p.map_or(lead.is_positive(), |p| *p <= 1.0 - confidence)
         };
         let ranked_by = deciding(first, other).map(difference);
         let no_worse = CRITERIA.into_iter().take_while(|figure| figure.order(first, other).is_le());
@@ -177,6 +228,7 @@ pub(super) fn rank(rows: &mut [Row], confidence: f64) -> Ranking {
         (NoWinner::FaultMissed, !first.faults_missed.is_empty()),
         (NoWinner::NotCompleted, first.upgraded() == 0),
         (NoWinner::ObjectivesNotMet, !first.always_holds()),
+        (NoWinner::RiskNotMeasured, needs_risks && rows.iter().any(|row| row.always_holds() && row.risk.is_none())),
         (NoWinner::Tie, !ranking.ties.is_empty()),
     ];
     ranking.no_winner = obstacles.into_iter().find_map(|(obstacle, applies)| applies.then_some(obstacle));

@@ -12,6 +12,7 @@ use super::violations::{Class, Example, Group, Key, Mark, Violations};
 use super::windows::{Sampled, Stratum, Windows};
 use crate::base::{Span, Time};
 use crate::observe::laws;
+use crate::scenario::Scenario;
 use crate::statistics::binomial::clopper_pearson;
 
 /// The default mean time between failures of one kind on one node, process or pod: 90 days. An estimate.
@@ -31,6 +32,8 @@ pub struct Risk {
     pub cause: Option<&'static str>,
     /// Why the upgrade adds harm.
     pub explanation: String,
+    /// Where the harmed workload is defined, as `FILE:LINE`. `None` for harm to the whole cluster.
+    pub location: Option<String>,
     /// The vulnerable window of the fault kind that has the longest, in seconds. `None` if it was not measured.
     pub window_s: Option<f64>,
     /// The chance per upgrade at the assumed failure rate, over all fault kinds.
@@ -241,6 +244,14 @@ impl Risks {
         risks
     }
 
+    /// Adds the locations of the harmed workloads. `given` is the scenario as it was read.
+    pub(super) fn locate(&mut self, given: &Scenario) {
+        let apps: BTreeMap<&String, _> = given.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect();
+        for risk in self.flaws.iter_mut().chain(&mut self.residual_risks) {
+            risk.location = risk.worst.workload.as_ref().and_then(|name| given.location(*apps.get(name)?));
+        }
+    }
+
     /// Recomputes all chances for another failure rate.
     pub fn assume(&mut self, rate: FailureRate) {
         let kinds = &self.map.kinds;
@@ -307,6 +318,7 @@ impl Risk {
             title,
             cause: None,
             explanation,
+            location: None,
             window_s: by_fault.first().map(length).filter(|length| *length > 0.0),
             chance: None,
             by_fault,

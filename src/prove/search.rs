@@ -142,6 +142,7 @@ pub(super) fn prove_to(
             Ok(finished.outcome.findings)
         })?;
     }
+    proof.risks.locate(plan);
     let found = &mut proof.risks.flaws;
     let problems = despite_time_budget(stop, over, |stop| flaws::diagnose_all(&basis, ask, found, stop))?;
     let tests_fixes = depth == Depth::Fixes && !manner.fail_fast && proof.over_after.is_none();

@@ -3,15 +3,20 @@
 use std::collections::BTreeMap;
 
 use super::figures::{count, counted, length, short_length, timed};
+use super::risk_text;
 use super::winner::{signed, usual_failure};
 use crate::prove::compare::{Comparison, FinalState, Pair, Row};
 use crate::prove::drawn::Ending;
+use crate::prove::risk::Chance;
 use crate::sim::outcome::NodeCount;
 
 /// The cell of a figure that a variant does not have.
 const NONE: &str = "-";
 /// The cell of a figure that a managed control plane hides.
 const NOT_OBSERVABLE: &str = "n/o";
+
+/// The most flaws that are listed for one variant.
+const FLAWS_LISTED: usize = 4;
 
 /// The warning for a comparison whose verdict is undecided.
 pub(super) const UNDECIDED: &str = "the unsimulated input or assumed values below could change the ranking";
@@ -24,7 +29,7 @@ pub(super) enum Status {
     Safe,
     /// Is not refuted, but does not always complete, or escaped a fault.
     Inconclusive,
-    /// Violates an objective on some seed.
+    /// Violates an objective on some seed, or has a flaw under one fault.
     Unsafe,
 }
 
@@ -34,7 +39,7 @@ impl Status {
         let row = &found.rows[index];
         if index == 0 && found.winner.is_some() {
             Status::Winner
-        } else if row.refuted > 0 {
+        } else if row.refuted > 0 || row.has_flaws() {
             Status::Unsafe
         } else if !row.always_holds() || row.upgraded() < found.seeds || !row.faults_missed.is_empty() {
             Status::Inconclusive
@@ -49,6 +54,7 @@ impl Status {
             Status::Winner => "recommended",
             Status::Safe => "safe",
             Status::Unsafe if row.violations.keys().eq([crate::sim::outcome::DURATION]) => "too slow",
+            Status::Unsafe if row.refuted == 0 => "unsafe with one fault",
             Status::Unsafe => "unsafe",
             Status::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
             Status::Inconclusive if row.skips_upgrade => "no upgrade",
@@ -134,6 +140,22 @@ pub(super) fn results(found: &Comparison) -> Table {
         "Requests and times are medians. Only a completed upgrade has a duration.",
         columns,
     )
+}
+
+/// The flaws and residual risks under one fault. It has no columns unless they were measured.
+pub(super) fn risks(found: &Comparison) -> Table {
+    let rows = &found.rows;
+    let odds = |chance: Option<Chance>| chance.map_or_else(|| "none".to_owned(), |it| risk_text::odds(it.chance));
+    let flaws = ["flaws", "Flaws", "counts the ways in which one fault does avoidable harm"];
+    let of_flaw = ["flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade"];
+    let residual = ["residual chance", "Chance of a residual risk", "is that of harm that no plan avoids"];
+    let columns = [
+        column(rows, flaws, NONE, |row| Some(count(row.risk.as_ref()?.flaws.len() as u64))),
+        column(rows, of_flaw, NONE, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
+        column(rows, residual, NONE, |row| Some(odds(row.risk.as_ref()?.residual_total))),
+    ];
+    let note = found.failure_rate.map(|rate| format!("Chances assume that {}.", risk_text::rate(rate)));
+    table("With one fault", &note.unwrap_or_default(), columns)
 }
 
 /// Maintenance windows, extra capacity and its price.
@@ -232,9 +254,10 @@ impl Table {
 pub(super) fn method(found: &Comparison) -> String {
     format!(
         "Each variant was simulated with the same {} and model version {}. Variants are ranked by objectives met, \
-         then completed upgrades, then time at risk of dropping requests, then duration.",
+         then completed upgrades, then time at risk of dropping requests, {}then duration.",
         counted(found.seeds, "seed"),
-        found.model_version
+        found.model_version,
+        found.failure_rate.map_or("", |_| "then the chances of a flaw and of a residual risk under one fault, ")
     )
 }
 
@@ -258,6 +281,14 @@ pub(super) fn details(row: &Row, seeds: u64) -> Vec<String> {
     let mut lines: Vec<String> = row.mechanism.iter().map(|line| timed(line)).collect();
     for (fault, missed) in &row.faults_missed {
         lines.push(format!("fault missed on {missed} of {}: {fault}", counted(seeds, "seed")));
+    }
+    let flaws = row.risk.as_ref().map_or(&[][..], |risk| &risk.flaws);
+    for flaw in flaws.iter().take(FLAWS_LISTED) {
+        let exposure = risk_text::exposure(flaw).map(|exposure| format!(": window {exposure}"));
+        lines.push(format!("flaw: {}{}", flaw.title, exposure.unwrap_or_default()));
+    }
+    if let more @ 1.. = flaws.len().saturating_sub(FLAWS_LISTED) {
+        lines.push(format!("and {} in the JSON result", counted(more as u64, "more flaw")));
     }
     if let Some(state) = &row.final_state {
         lines.push(final_state(state, row.mechanism.iter().any(|line| mentions(line, state))));

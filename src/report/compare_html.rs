@@ -17,8 +17,10 @@ pub(super) fn render(found: &Comparison) -> Result<String, DrawError> {
     let mut body = vec![
         recommendation(found),
         section("ranking", "Ranking", &table(found, &content::results(found).beside(content::costs(found)))),
-        section("cost", "Cost against duration", &chart),
     ];
+    let risks = content::risks(found);
+    body.extend((!risks.columns.is_empty()).then(|| section("risks", risks.title, &table(found, &risks))));
+    body.push(section("cost", "Cost against duration", &chart));
     if let Some(heat_map) = HeatMap::without_title(found) {
         let chart = figure(&heat_map.svg()?, "Duration of each combination of the two factors");
         body.push(section("heat-map", "Duration by combination", &chart));

@@ -15,6 +15,8 @@ pub(super) fn render(found: &Comparison) -> String {
     blocks.extend(["## Recommendation".to_owned(), list(winner::reasons(found).iter().map(|it| text(it)))]);
     blocks.extend(winner::cautions(found).iter().map(|caution| format!("> **Caution:** {}", text(caution))));
     blocks.push(table(found, "Ranking", &content::results(found).beside(content::costs(found))));
+    let risks = content::risks(found);
+    blocks.extend((!risks.columns.is_empty()).then(|| table(found, risks.title, &risks)));
     blocks.push("![Cost against duration, with the unsafe variants marked](compare.svg)".to_owned());
     blocks.extend(HeatMap::applies_to(found).then(|| "![Heat map of the two factors](heat-map.svg)".to_owned()));
     blocks.extend(["## Assumptions".to_owned(), text(&content::method(found))]);

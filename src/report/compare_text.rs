@@ -20,7 +20,13 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
     let columns = if columns == 0 { COLUMNS } else { columns.max(window(columns)) };
     let mut page = Page::within(columns, color);
     recommendation(&mut page, found);
-    let tables = [content::results(found), content::costs(found), content::margins(found), content::paired(found)];
+    let tables = [
+        content::results(found),
+        content::risks(found),
+        content::costs(found),
+        content::margins(found),
+        content::paired(found),
+    ];
     let figures = tables.iter().map(|table| widths(table).iter().sum::<usize>()).max().unwrap_or_default();
     let mut names: Vec<String> = found.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect();
     // Names are never cut: if one does not fit beside the figures, the tables refer to a numbered list.

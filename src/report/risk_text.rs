@@ -16,6 +16,9 @@ const KINDS_NAMED: usize = 4;
 /// Chances from here up are percentages.
 const COMMON: f64 = 0.01;
 
+/// The label of the paragraph that gives a workload's file and line.
+pub(super) const LOCATION: &str = "file";
+
 /// A number of faults as a label.
 pub(super) fn faults(number: u32) -> String {
     if number == 0 { "no fault".to_owned() } else { counted(u64::from(number), "fault") }
@@ -106,6 +109,7 @@ pub(super) fn details(flaw: &Risk) -> Vec<(&'static str, String)> {
     let more = flaw.by_fault.len().checked_sub(KINDS_NAMED + 1).map(|more| format!("{} more", more + 1));
     let kinds = listed(&kinds.into_iter().chain(more.as_deref()).collect::<Vec<_>>());
     let all = [
+        (LOCATION, flaw.location.clone().unwrap_or_default()),
         ("why", flaw.explanation.clone()),
         ("faults", kinds),
         ("worst", impact(flaw)),

@@ -1,9 +1,11 @@
 //! The recommendation of a comparison: the winner and why it wins, or why there is none.
 
 use super::figures::{count, counted, listed, short_length};
+use super::risk_text;
 use crate::prove::compare::{Comparison, DifferenceKind, Row};
 use crate::prove::drawn::Ending;
 use crate::prove::ranking::{Difference, Figure, NoWinner, Tie};
+use crate::prove::risk::Chance;
 
 /// The most variants that one sentence or list names; the others are counted.
 const NAMED_MAX: usize = 4;
@@ -21,6 +23,7 @@ pub(super) fn headline(found: &Comparison) -> String {
         }
         Some(NoWinner::NotCompleted) => "the top-ranked variant does not complete the upgrade".to_owned(),
         Some(NoWinner::ObjectivesNotMet) => "no variant meets the objectives on every seed".to_owned(),
+        Some(NoWinner::RiskNotMeasured) => "the risk of a variant could not be measured".to_owned(),
         Some(NoWinner::Tie) => format!("{} are statistically tied", found.ties.len() + 1),
     };
     format!("no winner among {all} variants: {reason}")
@@ -31,6 +34,10 @@ pub(super) fn reasons(found: &Comparison) -> Vec<String> {
     let Some(first) = found.rows.first() else { return Vec::new() };
     let subject = if found.winner.is_some() { "It".to_owned() } else { format!("{} ranks first. It", first.label) };
     let mut sentences = vec![format!("{subject} {}.", summary(first, found.seeds))];
+    sentences.extend(first.risk.as_ref().map(|risk| match risk.flaw_total {
+        Some(chance) => format!("With one fault it still has {}.", flaws(risk.flaws.len(), chance)),
+        None => "With one fault it has no flaw.".to_owned(),
+    }));
     if let (Some(second), Some(lead)) = (found.rows.get(1), &found.lead)
         && found.ties.first().is_none_or(|tie| tie.name != second.name)
     {
@@ -41,11 +48,14 @@ pub(super) fn reasons(found: &Comparison) -> Vec<String> {
     if let more @ 1.. = found.ties.len().saturating_sub(NAMED_MAX - 1) {
         sentences.push(format!("Also tied with it: {}.", counted(more as u64, "more variant")));
     }
-    if found.no_winner == Some(NoWinner::Tie) && found.ties.iter().any(|tie| tie.ranked_by.is_some()) {
-        sentences.push("More seeds may separate them.".to_owned());
+    let mut leads =
+        found.ties.iter().filter_map(|tie| tie.ranked_by).filter(|_| found.no_winner == Some(NoWinner::Tie));
+    if let Some(lead) = leads.next() {
+        let remedy = if lead.chance_interval.is_some() { "A lower --bound" } else { "More seeds" };
+        sentences.push(format!("{remedy} may separate them."));
     }
     sentences.extend(cheaper(found, first));
-    sentences.extend(more_tolerant(found, first));
+    sentences.extend(more_tolerant(found, first).filter(|_| found.failure_rate.is_none()));
     sentences
 }
 
@@ -77,7 +87,13 @@ pub(super) fn cautions(found: &Comparison) -> Vec<String> {
     let ignored = (of_kind(DifferenceKind::Ignored) > 0).then(|| {
         format!("Some variants ignore {}, listed below.", counted(of_kind(DifferenceKind::Ignored), "setting"))
     });
-    [missed, skipped, defaults, ignored].into_iter().flatten().collect()
+    let unmeasured = names(|row| row.always_holds() && row.risk.is_none()).filter(|_| found.failure_rate.is_some());
+    let unmeasured = unmeasured.map(|names| {
+        format!(
+            "The risk under one fault could not be measured for {names}. `rollproof prove` on that variant says why."
+        )
+    });
+    [missed, skipped, unmeasured, defaults, ignored].into_iter().flatten().collect()
 }
 
 fn on_seeds(some: u64, all: u64) -> String {
@@ -130,14 +146,28 @@ fn disadvantage(row: &Row, lead: &Difference, seeds: u64) -> Option<String> {
         Figure::Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds, seeds))),
         Figure::Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded(), seeds))),
         Figure::Exposure | Figure::Length | Figure::ExtraNodeHours => significant(lead),
+        Figure::FlawChance => {
+            let risk = row.risk.as_ref()?;
+            Some(format!("has {}", flaws(risk.flaws.len(), risk.flaw_total?)))
+        }
+        Figure::ResidualChance => {
+            let chance = risk_text::chance(row.risk.as_ref()?.residual_total?);
+            Some(format!("has a higher chance of a residual risk, {chance} per upgrade"))
+        }
     }
+}
+
+fn flaws(number: usize, chance: Chance) -> String {
+    format!("{}, with a chance per upgrade of {}", counted(number as u64, "flaw"), risk_text::chance(chance))
 }
 
 /// The safe variant with the fewest node-hours, if the winner needs noticeably more.
 fn cheaper(found: &Comparison, first: &Row) -> Option<String> {
     /// A smaller share of the winner's node-hours is worth mentioning. An estimate.
     const NOTICEABLE: f64 = 0.9;
-    let is_safe = |row: &&Row| row.always_holds() && row.upgraded() == found.seeds && row.faults_missed.is_empty();
+    let is_safe = |row: &&Row| {
+        row.always_holds() && row.upgraded() == found.seeds && row.faults_missed.is_empty() && !row.has_flaws()
+    };
     let cheapest =
         found.rows.iter().filter(is_safe).min_by(|a, b| a.extra_node_hours.total_cmp(&b.extra_node_hours))?;
     let is_cheaper = cheapest.extra_node_hours + NODE_HOURS_MIN < first.extra_node_hours * NOTICEABLE;
@@ -159,7 +189,7 @@ fn more_tolerant(found: &Comparison, first: &Row) -> Option<String> {
     let row = found.rows.iter().filter(is_safe).find(|row| row.quorum_margin > Some(own))?;
     Some(format!(
         "{} keeps a higher etcd failure tolerance ({} instead of {own}). The ranking does not credit that, because it \
-         covers only the scenario's own faults.",
+         covers only the scenario's own faults; --faults 1 does.",
         row.label, row.quorum_margin?
     ))
 }
@@ -178,6 +208,8 @@ fn insignificant(difference: &Difference) -> String {
     let figure = match difference.figure {
         Figure::Refuted => return too_few("meets the objectives"),
         Figure::Completed => return too_few("completes"),
+        Figure::FlawChance => return "their chances of a flaw do not differ significantly".to_owned(),
+        Figure::ResidualChance => return "their chances of a residual risk do not differ significantly".to_owned(),
         Figure::Exposure => "time at risk",
         Figure::Length => "duration",
         Figure::ExtraNodeHours => "extra node-hours",
@@ -198,7 +230,7 @@ fn significant(difference: &Difference) -> Option<String> {
     let range = |[least, most]: [String; 2]| if least == most { most } else { format!("{least} to {most}") };
     let (times, hours) = (range([least, most].map(short_length)), range([least, most].map(|it| format!("{it:.2}"))));
     Some(match difference.figure {
-        Figure::Refuted | Figure::Completed => return None,
+        Figure::Refuted | Figure::Completed | Figure::FlawChance | Figure::ResidualChance => return None,
         Figure::ExtraNodeHours if most < NODE_HOURS_MIN => return None,
         Figure::Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
         Figure::Length => format!("is {} by {times}", word("slower", "faster")),

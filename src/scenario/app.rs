@@ -37,6 +37,7 @@ pub(super) struct ReadApp<'a> {
     pub(super) pods: PodKeys,
     pub(super) role: Option<super::Role>,
     pub(super) object: super::ObjectName,
+    pub(super) limit: Option<super::workload_limit::WorkloadLimit>,
     /// Where the app stands.
     pub(super) place: Place,
     /// The app that serves the metrics of its autoscaler, and where it is named.
@@ -140,6 +141,7 @@ fn one<'a>(
     lower.page.lines(&pods.lines);
     let role = super::role::read(lower, &mut reader);
     let object = super::objects::read(lower, &mut reader);
+    let limit = super::workload_limit::read(lower, &mut reader);
     let probes =
         ["readiness", "liveness", "startup"].map(|probe| probe_of(lower, &header, probe, &reader.optional(probe)));
     let uses_apis = apis::read(lower, &reader.optional("uses_apis"));
@@ -171,7 +173,7 @@ fn one<'a>(
     [spec.readiness, spec.liveness, spec.startup] = probes;
     spec.uses_apis = uses_apis;
     let object = object.unwrap_or_else(|| super::ObjectName::of(&spec));
-    ReadApp { spec, header, traffic, pdb, fields, pods, role, object, place: key.place, metrics }
+    ReadApp { spec, header, traffic, pdb, fields, pods, role, object, limit, place: key.place, metrics }
 }
 
 /// Requests end with the first container that stops. A plain sidecar is stopped together with the app, by its own hook.

@@ -79,6 +79,7 @@ pub struct Scenario {
     /// The `FILE:LINE` of each workload's manifest by workload name, if the scenario was just imported.
     pub(super) locations: Option<Arc<BTreeMap<String, String>>>,
     pub(super) accepted: super::accepted::Accepted,
+    pub(super) workload_limits: BTreeMap<AppId, crate::base::Span>,
     /// Input that the import could not simulate.
     pub gaps: Vec<super::Gap>,
     /// The values that the import chose and the user has not set since.
@@ -359,6 +360,7 @@ fn scenario(lowered: Lowered, root: Table, own: &Own, warnings: Warnings) -> Sce
         objects: lowered.objects,
         locations: None,
         accepted: lowered.accepted,
+        workload_limits: lowered.workload_limits,
         strategy: lowered.strategy,
         pool_strategies: lowered.pool_strategies,
         rollouts: lowered.rollouts,

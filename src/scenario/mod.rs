@@ -55,6 +55,7 @@ mod traffic_records;
 mod unrelated;
 mod variant;
 mod webhook;
+mod workload_limit;
 
 pub(crate) use crate::world::spec::Role;
 pub use accepted::Severity;

@@ -231,6 +231,7 @@ fn app() -> Json {
     more.extend([
         ("role", super::role::schema()),
         ("object", super::objects::schema()),
+        ("max_exposed", super::workload_limit::schema()),
         ("sidecar", section(&SIDECAR, &[], &[])),
         ("readiness", probe()),
         ("liveness", probe()),

@@ -27,11 +27,11 @@ pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
         };
         let message = format!(
             "cannot upgrade the control plane to {}.{}: node {name} runs kubelet {kubelet}, and {} allows it to \
-             be at most {} minor versions older than kube-apiserver{others}",
+             be at most {} older than kube-apiserver{others}",
             server.major,
             server.minor,
             policy.name(),
-            policy.limit(kubelet, server)
+            minor_versions(policy.limit(kubelet, server))
         );
         let help = format!("upgrade node pool `{}` to {}.{} first", pool.spec.name, plane.from.major, plane.from.minor);
         problems.report(Problem::error(code::VALUE, message, given.cluster.target).help(help));
@@ -48,12 +48,19 @@ fn left_out_pools(given: &Given<'_, '_>, policy: SkewPolicy, problems: &Diagnost
     for pool in given.pools.iter().filter(|pool| !pool.spec.upgrade && pool.spec.runs_apps) {
         let message = format!(
             "cannot upgrade the control plane to {to}: node pool `{}` stays at {from}, and {} allows nodes to be at \
-             most {} minor versions older",
+             most {} older",
             pool.spec.name,
             policy.name(),
-            policy.limit(from, to)
+            minor_versions(policy.limit(from, to))
         );
         let help = "upgrade the node pool too, or set `runs_apps = false` if it only hosts simulated clients";
         problems.report(Problem::error(code::VALUE, message, given.cluster.target).help(help));
+    }
+}
+
+fn minor_versions(count: impl Into<u64>) -> String {
+    match count.into() {
+        1 => "1 minor version".to_owned(),
+        count => format!("{count} minor versions"),
     }
 }

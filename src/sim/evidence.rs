@@ -62,6 +62,12 @@ impl WorkloadEvidence {
         let severity = if self.had_outage { Severity::Outage } else { Severity::Errors };
         (self.lost > 0 || !self.at_risk.is_zero()).then_some(severity)
     }
+
+    /// Whether the scenario accepts the harm to the workload's requests, by its severity or by its duration.
+    pub(crate) fn is_accepted(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
+        let is_within = |limit: &Span| self.unavailable.is_none() && self.at_risk <= *limit;
+        scenario.accepts(app, severity) || scenario.workload_limits().get(&app).is_some_and(is_within)
+    }
 }
 
 /// The evidence of the workloads that have any.
@@ -152,7 +158,9 @@ pub(super) struct Charged {
 pub(super) fn charged(scenario: &Scenario, run: &Simulation, workloads: &Workloads, lost: u64) -> Charged {
     let now = run.world.now();
     let is_accepted = |app: &AppId| {
-        workloads.get(app).and_then(WorkloadEvidence::traffic_severity).is_some_and(|it| scenario.accepts(*app, it))
+        let evidence = workloads.get(app);
+        evidence
+            .is_some_and(|it| it.traffic_severity().is_some_and(|severity| it.is_accepted(scenario, *app, severity)))
     };
     let Some(harms) = run.harms.as_ref().filter(|_| workloads.keys().any(is_accepted)) else {
         return Charged { lost, at_risk: run.figures.exposed.total(now) };

@@ -36,4 +36,4 @@ pub(crate) use state::Grain;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the model: equal versions, scenarios and seeds give equal digests.
-pub const MODEL_VERSION: &str = "10";
+pub const MODEL_VERSION: &str = "11";

@@ -208,7 +208,7 @@ impl Simulation {
             faults,
             figures,
             harms: Some(Box::default()),
-            accepts_findings: scenario.accepted_findings().next().is_some(),
+            accepts_findings: scenario.accepted_findings().next().is_some() || !scenario.workload_limits().is_empty(),
             own: Watched::new(scenario.own.laws()),
             invariants: Invariants::new(&spec),
             digest: Digest::default(),

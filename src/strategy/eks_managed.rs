@@ -41,7 +41,8 @@ static DEFAULT: Entry = Entry {
               All old nodes are then cordoned and labelled for exclusion from load balancers. EKS drains \
               `max_unavailable` randomly chosen nodes at a time. If pods remain after `eviction_limit`, the update \
               fails, or they are deleted if `force` is set. EKS waits a minute for load balancers to deregister the \
-              node, then terminates it, and the group launches another.\n\n\
+              node, then terminates it, and the group launches another. The guide mentions no wait for that node, so \
+              rollproof drains the next one at once.\n\n\
               Finally the group scales back to its original size, one node at a time, starting with the oldest launch \
               template in the zone with the most nodes (see the group's `scale_in`). Each of these nodes is excluded \
               from load balancers, drained for at most 15 minutes, and terminated even if PodDisruptionBudgets still \

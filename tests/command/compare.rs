@@ -5,10 +5,10 @@ use std::sync::atomic::AtomicBool;
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
-use rollproof::prove::compare::{Comparison, DifferenceKind, Variant, compare_grid};
+use rollproof::prove::compare::{Comparison, DifferenceKind, RiskOptions, Variant, compare_risks};
 use rollproof::prove::drawn::Ending;
-use rollproof::prove::ranking::NoWinner;
-use rollproof::prove::{NoJournal, Work};
+use rollproof::prove::ranking::{Figure, NoWinner};
+use rollproof::prove::{NoJournal, Work, ask};
 use rollproof::report::{compare_formats, compare_text, json};
 use rollproof::scenario::grid::{self, Grid, Request};
 use rollproof::scenario::{self, Refused, Scenario};
@@ -48,13 +48,17 @@ fn expanded(base: &Scenario, strategies: &[&str], vary: &[&str]) -> Result<(Grid
 }
 
 fn compared(more: &str, strategies: &[&str], vary: &[&str], seeds: u64) -> Comparison {
+    compared_with(more, strategies, vary, seeds, None)
+}
+
+fn compared_with(more: &str, strategies: &[&str], vary: &[&str], seeds: u64, risk: Option<&RiskOptions>) -> Comparison {
     let base = base(more);
     let (grid, plans) = expanded(&base, strategies, vary).unwrap_or_else(|refused| panic!("{refused}"));
     let variants: Vec<Variant> =
         grid.cells.iter().zip(plans).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect();
     let (stop, journal) = (&AtomicBool::new(false), &mut NoJournal);
     let mut work = Work { jobs: 1, progress: &|_, _, _| {}, stop, over: &|| false, journal };
-    compare_grid(&base, &variants, &grid, seeds, 0.95, &mut work).expect("the comparison finishes")
+    compare_risks(&base, &variants, &grid, seeds, 0.95, risk, &mut work).expect("the comparison finishes")
 }
 
 fn names(found: &Comparison) -> Vec<&str> {
@@ -323,4 +327,23 @@ fn shards_and_threads_give_the_same_reports() {
     assert!(report.contains("reproduce: rollproof compare shop.toml"), "{report}");
     assert!(report.lines().all(|line| line.chars().count() <= 80), "{report}");
     assert_eq!(std::fs::read_dir(merged.join("variants")).unwrap().count(), 4);
+}
+
+#[test]
+fn with_one_fault_a_slower_variant_without_flaws_wins() {
+    let mut risk = RiskOptions::default();
+    (risk.proof.kinds, risk.proof.bound) = (ask::kinds(&["etcd-member-stop".to_owned()]).unwrap(), 0.1);
+    risk.proof.laws = Some(vec!["etcd-quorum"]);
+    let vary = ["cluster.control_plane.replicas=3,5"];
+    let winner = |found: &Comparison| found.winner.clone().unwrap_or_default();
+    assert_eq!(winner(&compared("", &["kops"], &vary, SEEDS)), "kops, cluster.control_plane.replicas=3");
+
+    let found = compared_with("", &["kops"], &vary, SEEDS, Some(&risk));
+    assert_eq!(winner(&found), "kops, cluster.control_plane.replicas=5");
+    assert_eq!(found.lead.unwrap().figure, Figure::FlawChance);
+    assert!(flat(&found).contains("flaw: etcd loses quorum after a control-plane fault"), "{}", flat(&found));
+
+    // No requested fault has a target, so nothing is known about the risk.
+    risk.proof.kinds = ask::kinds(&["webhook-backend-down".to_owned()]).unwrap();
+    assert_eq!(compared_with("", &["kops"], &vary, SEEDS, Some(&risk)).no_winner, Some(NoWinner::RiskNotMeasured));
 }

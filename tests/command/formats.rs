@@ -223,3 +223,26 @@ fn the_command_writes_what_is_asked_for_and_refuses_what_there_is_not() {
     let ran = run(&[&proved[..], &["--write", "markdown,junit,sarif"]].concat());
     assert_eq!(ran.status.code(), Some(0), "{}", String::from_utf8_lossy(&ran.stderr));
 }
+
+#[test]
+fn a_proofs_sarif_points_at_the_workload_for_findings_and_for_flaws() {
+    let cases = [
+        ("no-prestop", "--faults 0", "errors:web"),
+        ("fault-tolerant", "--kinds pod-crash --set app.web.replicas=2 --set app.web.pre_stop=5s", "total-outage/web"),
+    ];
+    for (name, options, id) in cases {
+        let (out, file) = (tempfile::tempdir().unwrap(), format!("scenarios/{name}.toml"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rollproof"));
+        command.args(["prove", &file, "--bound", "0.3", "--write", "sarif"]).args(options.split(' '));
+        let ran = command.arg("--out").arg(out.path()).current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
+        assert_eq!(ran.status.code(), Some(1), "{}", String::from_utf8_lossy(&ran.stderr));
+        let folder = std::fs::read_dir(out.path().join(name)).unwrap().next().unwrap().unwrap().path();
+        let sarif = std::fs::read_to_string(folder.join("result.sarif")).unwrap();
+        let result = &serde_json::from_str::<serde_json::Value>(&sarif).unwrap()["runs"][0]["results"][0];
+        assert_eq!(result["partialFingerprints"]["rollproofFinding/v1"], id);
+        let text = rollproof::scenario::shipped::find(name).unwrap().text;
+        let place = &result["locations"][0]["physicalLocation"];
+        assert_eq!(place["artifactLocation"]["uri"], file);
+        assert_eq!(place["region"]["startLine"], text.lines().position(|line| line == "[app.web]").unwrap() + 1);
+    }
+}

@@ -36,6 +36,7 @@ fn certificates_of_each_later_release_are_asked_anew_and_hold() {
         ("pairs.json", 5, "three-workers holds"),
         ("dead-tool.json", 6, "kcp-surge holds"),
         ("book.json", 7, "book-ch18 holds"),
+        ("quorum.json", 10, "book-ch18 is refuted"),
     ] {
         let (code, said) = ran(home.path(), &["verify", &released(file).to_string_lossy()]);
         let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -104,4 +105,14 @@ fn a_lab_that_was_started_with_the_last_release_still_checks() {
     std::fs::copy(released("lab-budget/plan.toml"), home.path().join("plan.toml")).expect("the file is copied");
     let (code, output) = ran(home.path(), &["lab", "check", "."]);
     assert_eq!(code, Some(0), "{output}");
+}
+
+#[test]
+fn a_baseline_without_flaws_and_residual_risks_still_accepts_its_refuted_plan() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let baseline = released("quorum-baseline.json");
+    let command = "prove book-ch18 --kinds etcd-member-stop --laws etcd-quorum --bound 0.1 --baseline";
+    let arguments: Vec<&str> = command.split(' ').chain(baseline.to_str()).collect();
+    let (code, output) = ran(home.path(), &arguments);
+    assert!(code == Some(0) && output.contains("recorded with model version 10"), "{output}");
 }

@@ -245,3 +245,20 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_workloads_own_limit_accepts_its_outage_only_up_to_that_duration() {
+    let cache = |keys: &str| server("cache", &format!("replicas = 1\nstart_up = \"20s\"\nreadiness = {{}}\n{keys}"));
+    let seconds = run(&cluster("kubeadm", &cache(""))).requests.exposed_s as u64;
+    let limited =
+        |seconds: u64, more: &str| run(&cluster("kubeadm", &(cache(&format!("max_exposed = \"{seconds}s\"")) + more)));
+    let within = limited(seconds + 1, "");
+    assert_eq!((within.verdict, within.findings[0].accepted), (Verdict::Holds, true));
+    let beyond = limited(seconds - 1, "");
+    assert_eq!((beyond.verdict, beyond.findings[0].accepted), (Verdict::Refuted, false));
+    let other = limited(seconds + 1, &server("web", "replicas = 2"));
+    assert_eq!((other.verdict, &*other.findings[0].object.name), (Verdict::Refuted, "web"));
+
+    let overruled = parse("kubeadm", &(cache("max_exposed = \"5s\"") + "[objective]\nmax_lost = 10"));
+    assert!(overruled.unwrap_err().to_string().contains("`app.cache.max_exposed` has no effect"));
+}

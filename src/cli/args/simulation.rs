@@ -260,6 +260,23 @@ pub(crate) struct Compare {
     #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::share, help_heading = COMPARISON)]
     pub(crate) confidence: f64,
 
+    /// With 1, also prove each variant with one injected fault, and rank the variants by the chance of extra harm
+    #[arg(long, default_value_t = 0, value_name = "K", help_heading = FAULTS)]
+    #[arg(value_parser = clap::value_parser!(u32).range(0..=1))]
+    pub(crate) faults: u32,
+
+    /// Faults to inject: names from `rollproof list faults`, or sets [default: independent]
+    #[arg(long, value_name = "KIND", value_delimiter = ',', help_heading = FAULTS)]
+    pub(crate) kinds: Vec<String>,
+
+    /// Mean time between failures of each kind on each node or pod [default: 90d]
+    #[arg(long, value_name = "TIME", value_parser = values::mtbf, help_heading = FAULTS)]
+    pub(crate) mtbf: Option<rollproof::base::Span>,
+
+    /// Highest acceptable fraction of failing runs in each proof; a lower one narrows the chances [default: 0.001]
+    #[arg(long, value_name = "RATE", value_parser = values::share, help_heading = FAULTS)]
+    pub(crate) bound: Option<f64>,
+
     /// Run only shard K of N; combine the shards with `rollproof merge`
     #[arg(long, value_name = "K/N", value_parser = values::part, help_heading = EXECUTION)]
     pub(crate) shard: Option<Part>,

@@ -46,6 +46,7 @@ const PROCESS: &[(&str, Type)] = &[
     ("pre_stop", DURATION),
     ("latency", Type::Distribution),
     ("image_pull", Type::Distribution),
+    ("max_exposed", DURATION),
 ];
 const CLIENTS: &[(&str, Type)] = &[
     ("rps", Type::Rate),

@@ -1,6 +1,7 @@
 //! Compares variants of a scenario on the same seeds, so that all of them see the same random events.
 
 mod differences;
+mod risk;
 mod row;
 
 use std::collections::BTreeSet;
@@ -9,6 +10,7 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 pub use self::differences::{DifferenceKind, SettingDifference};
+pub use self::risk::{RiskOptions, VariantRisk};
 use self::row::Runs;
 pub use self::row::{FinalState, Row, Spread};
 use super::alike::Part;
@@ -16,6 +18,7 @@ use super::batch::{Crew, Failed, Work, caught};
 use super::drawn::Drawn;
 use super::ranking::{self, Difference, NoWinner, Tie};
 use super::review::Review;
+use super::risk::FailureRate;
 use super::search::ENUMERATED_SEED;
 use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
@@ -58,6 +61,9 @@ pub struct Comparison {
     pub factors: Vec<Factor>,
     /// The overrides that apply to all variants (`--set`).
     pub settings: Vec<String>,
+    /// The failure rate that the rows' risks assume. `None` unless the variants were ranked by their risk under one fault.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure_rate: Option<FailureRate>,
     /// The variants in the order of the ranking.
     pub rows: Vec<Row>,
     /// Each other variant against the first, on the same seeds.
@@ -138,6 +144,22 @@ pub fn compare_grid(
     confidence: f64,
     work: &mut Work<'_>,
 ) -> Result<Comparison, Failed> {
+    compare_risks(base, variants, grid, seeds, confidence, None, work)
+}
+
+/// Like [`compare_grid`]. With `risk`, it also proves each variant with one fault, and ranks by the chance of harm.
+///
+/// # Errors
+/// If a run could not finish.
+pub fn compare_risks(
+    base: &Scenario,
+    variants: &[Variant],
+    grid: &Grid,
+    seeds: u64,
+    confidence: f64,
+    risk: Option<&RiskOptions>,
+    work: &mut Work<'_>,
+) -> Result<Comparison, Failed> {
     let (review, variants) = &reviewed(variants, work.stop)?;
     let mut crew = Crew::new(work)?;
     let all_runs = simulate(variants, &Vec::from_iter(1..=seeds), &mut crew)?;
@@ -154,7 +176,12 @@ pub fn compare_grid(
     let inputs: Vec<Runs<'_>> = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect();
     let stop = crew.stop();
     let mut rows: Vec<Row> = crew.side_by_side(&inputs, |runs| runs.row(stop)).into_iter().collect::<Result<_, _>>()?;
-    let ranking = ranking::rank(&mut rows, confidence);
+    if let Some(options) = risk {
+        for (row, variant) in rows.iter_mut().zip(variants).filter(|(row, _)| row.always_holds()) {
+            row.risk = risk::measure(variant, options, crew.work())?;
+        }
+    }
+    let ranking = ranking::rank(&mut rows, confidence, risk.is_some());
     let (plan, simulated) = match rows.first().and_then(|row| Some((row, inputs.iter().find(|it| it.is_of(row))?))) {
         Some((row, it)) => (&it.variant.plan, if row.refuted == 0 { Verdict::Holds } else { Verdict::Refuted }),
         None => (base, Verdict::Undecided),
@@ -176,6 +203,7 @@ pub fn compare_grid(
         lead: ranking.lead,
         factors: grid.factors.clone(),
         settings: Vec::new(),
+        failure_rate: risk.map(|options| options.failure_rate),
         rows,
         pairs: ranking.pairs,
         ties: ranking.ties,

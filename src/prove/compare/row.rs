@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use serde::Serialize;
 
-use super::Variant;
+use super::{Variant, VariantRisk};
 use crate::base::Ratio;
 use crate::prove::batch::{Failed, caught};
 use crate::prove::drawn::{Drawn, Ending, seconds};
@@ -94,6 +94,9 @@ pub struct Row {
     /// The median time until a control-plane node runs the new version and cannot be rolled back, in seconds. `None` if
     /// none is upgraded, or for a managed control plane.
     pub no_return_s: Option<f64>,
+    /// Its risk under one fault. `None` if that was not requested, if it fails without faults, or if a proof is undecided.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub risk: Option<VariantRisk>,
     /// The state of the cluster after the first seed on which the upgrade did not complete.
     pub final_state: Option<FinalState>,
     /// The distributions over its runs.
@@ -137,6 +140,11 @@ impl Row {
     /// The number of seeds on which it did the work that is being compared.
     pub(crate) const fn upgraded(&self) -> u64 {
         if self.skips_upgrade { 0 } else { self.completed }
+    }
+
+    /// Whether a proof with one fault found a flaw in it.
+    pub(crate) fn has_flaws(&self) -> bool {
+        self.risk.as_ref().is_some_and(|risk| !risk.flaws.is_empty())
     }
 
     /// Whether it met the objectives on every seed.
@@ -198,6 +206,7 @@ impl Runs<'_> {
             extra_node_hours: mean(runs.iter().map(Drawn::extra_node_hours).sum()),
             extra_cost: runs.iter().map(Drawn::extra_cost).sum::<Option<f64>>().map(mean),
             no_return_s: no_return.map(seconds).filter(|_| !is_managed),
+            risk: None,
             final_state: self.final_state(stop)?,
             sweep,
             front: false,

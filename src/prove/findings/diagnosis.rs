@@ -165,7 +165,7 @@ fn traffic_problem(
     violates: &dyn Fn(&str) -> bool,
 ) -> Option<Problem> {
     let severity = evidence.unavailable.map(|_| Severity::Outage).or(evidence.traffic_severity())?;
-    let accepted = survey.plan.accepts(app, severity);
+    let accepted = evidence.is_accepted(survey.plan, app, severity);
     let counts = evidence.lost > 0 && violates(laws::NO_LOSS)
         || evidence.at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)
         || evidence.unavailable.is_some() && violates(laws::AVAILABILITY);

@@ -58,7 +58,10 @@ impl Survey<'_> {
             _ if spec.keeper == Keeper::Job => "evicting a Job's pod restarts its work. Let the Job finish first",
             _ if spec.is_daemon() => "this DaemonSet runs on one node. Add a second node that it can run on",
             Role::QuorumMember => "a consensus group needs three configured members to lose one. Add members",
-            Role::Singleton => "this workload must not run twice. Add leader election and a second replica",
+            Role::Singleton => {
+                "this workload must not run twice. Before you add a replica, move any local data to a shared database \
+                 and add leader election for any background work"
+            }
             Role::DataStore if spec.volume.is_some() => {
                 "a second pod cannot share this data store's volume. Set up replication with failover"
             }

@@ -32,10 +32,12 @@ fn render(found: Found<'_>, origin: Origin<'_>) -> Option<String> {
     suite.add_property(("reproduce", &*escaped(origin.command)));
     let mut report = Report::new("rollproof");
     report.add_test_suite(suite);
-    if let Found::Run(outcome, _) = found
-        && !(outcome.findings.is_empty() && outcome.safe_workloads.is_empty())
-    {
-        report.add_test_suite(workloads(name, &outcome.findings, &outcome.safe_workloads));
+    let (findings, safe) = match found {
+        Found::Run(outcome, _) => (&outcome.findings, outcome.safe_workloads.as_slice()),
+        Found::Proof(proof) => (&proof.findings, &[][..]),
+    };
+    if !(findings.is_empty() && safe.is_empty()) {
+        report.add_test_suite(workloads(name, findings, safe));
     }
     report.to_string().ok()
 }

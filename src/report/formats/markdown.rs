@@ -133,11 +133,9 @@ fn word(result: crate::sim::outcome::UpgradeResult) -> &'static str {
 fn proven(proof: &Proof) -> Vec<String> {
     let mut lines = vec![headline(proof.verdict, &proof.scenario.name), String::new(), text(&proof.finding)];
     lines.extend(risks(proof));
-    lines.extend([
-        String::new(),
-        "| faults injected | method | runs | failed runs |".to_owned(),
-        "|--:|---|--:|--:|".to_owned(),
-    ]);
+    lines.push(String::new());
+    lines.extend(findings(&proof.findings, None));
+    lines.extend(["| faults injected | method | runs | failed runs |".to_owned(), "|--:|---|--:|--:|".to_owned()]);
     lines.extend(proof.stages.iter().map(|stage| {
         let (faults, tally) = (stage.faults, &stage.tally);
         format!("| {faults} | {} | {} | {} |", stage.method.name(), count(tally.runs), count(tally.refuted))

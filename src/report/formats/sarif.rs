@@ -6,8 +6,10 @@ use serde_json::{Value as Json, json};
 
 use super::{Format, Found, Origin};
 use crate::observe::laws;
+use crate::prove::Proof;
+use crate::prove::risk::Risk;
 use crate::report::figures::timed;
-use crate::report::json;
+use crate::report::{json, risk_text};
 use crate::sim::findings::Finding;
 
 /// The entry in the catalogue of formats.
@@ -29,7 +31,16 @@ struct Entry<'a> {
     /// `FILE:LINE`.
     location: Option<&'a str>,
     chain: &'a [String],
-    accepted: bool,
+    level: Level,
+}
+
+/// Whether a result fails the check.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Level {
+    Error,
+    /// A residual risk, which does not refute the plan.
+    Note,
+    Accepted,
 }
 
 impl<'a> Entry<'a> {
@@ -40,12 +51,25 @@ impl<'a> Entry<'a> {
             message: format!("{}. {} Fix: {}.", finding.title(), finding.description(), finding.fix),
             location: finding.location.as_deref(),
             chain: &finding.chain,
-            accepted: finding.accepted,
+            level: if finding.accepted { Level::Accepted } else { Level::Error },
+        }
+    }
+
+    fn of_risk(risk: &'a Risk, level: Level) -> Entry<'a> {
+        let details = risk_text::details(risk).into_iter().filter(|(label, _)| *label != risk_text::LOCATION);
+        let lines: Vec<String> = details.map(|(label, text)| format!("{label}: {text}")).collect();
+        Entry {
+            rule: &risk.worst.invariant,
+            identity: &risk.id,
+            message: format!("{}\n{}", risk.title, lines.join("\n")),
+            location: risk.location.as_deref(),
+            chain: &[],
+            level,
         }
     }
 
     fn of_rule(rule: &'a str, message: &str, chain: &'a [String]) -> Entry<'a> {
-        Entry { rule, identity: rule, message: message.to_owned(), location: None, chain, accepted: false }
+        Entry { rule, identity: rule, message: message.to_owned(), location: None, chain, level: Level::Error }
     }
 }
 
@@ -81,11 +105,20 @@ fn entries(found: Found<'_>) -> Vec<Entry<'_>> {
             let reasons = reasons.map(|reason| Entry::of_rule(&reason.law, &reason.message, &reason.cause));
             outcome.findings.iter().map(Entry::of_finding).chain(reasons).collect()
         }
-        Found::Proof(proof) => {
-            let violated = proof.counterexample.iter().map(|it| Entry::of_rule(&it.law, &proof.finding, &it.chain));
-            violated.chain(proof.open_questions().map(|(rule, message)| Entry::of_rule(rule, &message, &[]))).collect()
-        }
+        Found::Proof(proof) => proof_entries(proof),
     }
+}
+
+fn proof_entries(proof: &Proof) -> Vec<Entry<'_>> {
+    let residual = if proof.caveats.strict { Level::Error } else { Level::Note };
+    let mut entries: Vec<Entry<'_>> = proof.findings.iter().map(Entry::of_finding).collect();
+    entries.extend(proof.risks.flaws.iter().map(|flaw| Entry::of_risk(flaw, Level::Error)));
+    entries.extend(proof.risks.residual_risks.iter().map(|risk| Entry::of_risk(risk, residual)));
+    if entries.iter().all(|entry| entry.level != Level::Error) {
+        entries.extend(proof.counterexample.iter().map(|it| Entry::of_rule(&it.law, &proof.finding, &it.chain)));
+    }
+    entries.extend(proof.open_questions().map(|(rule, message)| Entry::of_rule(rule, &message, &[])));
+    entries
 }
 
 fn rule(name: &str, about: &str, details: &str) -> Json {
@@ -105,11 +138,11 @@ fn result(entry: &Entry<'_>, origin: Origin<'_>) -> Json {
     let region = json!({ "startLine": line, "startColumn": 1, "endLine": line });
     let place = json!({ "artifactLocation": { "uri": file }, "region": region });
     let mut result = json!({
-        "ruleId": entry.rule, "level": if entry.accepted { "note" } else { "error" },
+        "ruleId": entry.rule, "level": if entry.level == Level::Error { "error" } else { "note" },
         "message": { "text": entry.message }, "locations": [{ "physicalLocation": place }],
         "partialFingerprints": { "rollproofFinding/v1": entry.identity },
     });
-    if entry.accepted {
+    if entry.level == Level::Accepted {
         result["suppressions"] = json!([{ "kind": "external", "status": "accepted" }]);
     }
     if !entry.chain.is_empty() {
