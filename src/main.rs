@@ -1,8 +1,8 @@
-//! The command `rollproof`. Everything it does is in `cli`.
+//! Entry point of the `rollproof` binary. The implementation is in `cli`.
 
 mod cli;
 
-/// A proof copies and drops a whole cluster for each fault; the system's allocator takes a seventh of its time for that.
+/// A proof clones and drops a whole cluster per fault, which costs a seventh of its time with the system allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

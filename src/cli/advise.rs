@@ -1,4 +1,4 @@
-//! `rollproof advise`: the fewest changes after which a plan holds, each tried.
+//! `rollproof advise`: finds and tests the fewest changes that make a scenario meet its objective.
 
 use std::path::Path;
 
@@ -27,14 +27,14 @@ const EVENTS: u64 = 10_000_000;
 /// The most workloads for which the patch is simulated even without --patch. An estimate of what takes a few seconds.
 const VERIFIED_WORKLOADS_MAX: usize = 50;
 
-/// Searches, writes what was asked for, prints the changes.
+/// Searches for fixes, writes the requested files and prints the suggested changes.
 pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let source = Source::of(&asked.plan, terminal)?;
     let plan = source.scenario(&asked.plan)?;
     if !plan.warnings.is_empty() {
         terminal.note(&format!("{:#}", plan.warnings));
     }
-    // Refused before the work, not after it.
+    // Reject output paths that already exist before starting the search.
     asked.apply.iter().chain(&asked.patch).try_for_each(|path| init::is_free(path))?;
     let manifests = source.as_manifests();
     if asked.patch.is_some() && manifests.is_none() {
@@ -75,7 +75,7 @@ pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Re
     deliver(args, asked, &source, advice, delivery, terminal)
 }
 
-/// The JSON result.
+/// The result that `advise --output json` prints.
 #[derive(Serialize)]
 struct Answer<'a> {
     #[serde(flatten)]
@@ -111,7 +111,7 @@ fn deliver(
     Ok(result.verdict.into())
 }
 
-/// The patch folder comes first, because the scenario file may be inside it.
+/// Writes the `--patch` directory, then the `--apply` scenario file, which may be inside that directory.
 fn write(
     asked: &Advise,
     source: &Source,
@@ -133,7 +133,7 @@ fn write(
     Ok(())
 }
 
-/// The fixed scenario, in the layout of its source.
+/// The scenario's TOML with the suggested changes, keeping the layout of the original text.
 fn fixed(source: &Source, advice: &Advice) -> String {
     let original = match source {
         Source::Manifests(manifests) => return fixed_scenario::of_import(&manifests.imported, advice),
@@ -157,8 +157,8 @@ pub(crate) fn command(plan: &super::args::Plan) -> Vec<String> {
     words
 }
 
-/// What to do about a run of so many events that was refuted, tried on its seed; nothing after a long one, whose reader is
-/// not to wait for as much again. The run is over: nothing that happens here takes its result away.
+/// Suggests fixes for a refuted run, tested on its seed. Returns nothing for a run of more than `SHORT_RUN` events, to
+/// avoid a long wait. Errors are ignored, because the result is already final.
 pub(crate) fn next(plan: &Scenario, (seed, events): (u64, u64), terminal: &Terminal) -> Vec<String> {
     if events > SHORT_RUN {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! A result is shown whether or not its files could be written: a full disk costs nobody the verdict.
+//! Prints a result even if its files could not be written, so that a full disk does not lose the verdict.
 
 use rollproof::report::json;
 use rollproof::report::safe::escaped;
@@ -8,8 +8,8 @@ use super::args::{Args, Form};
 use super::exit::Failure;
 use super::terminal::Terminal;
 
-/// Prints a result as JSON or as this page, and then fails if it was not kept. Programs read one document: the failure,
-/// with the keys of the result beside its own.
+/// Prints a result as JSON or as the text from `page`, then returns `kept`, the outcome of saving its files. If saving
+/// failed, the JSON result is merged into the error, so that stdout holds a single document.
 pub(crate) fn show(
     (args, terminal): (&Args, &mut Terminal),
     found: &impl Serialize,
@@ -27,7 +27,7 @@ pub(crate) fn show(
     kept
 }
 
-/// Tells who is about to wait for a search that nothing of it will be kept.
+/// Warns before a long search if its result cannot be saved.
 pub(crate) fn warn(terminal: &Terminal, kept: Result<(), Failure>) {
     if let Err(Failure::Output { path, .. }) = kept {
         let path = path.to_string_lossy();

@@ -1,4 +1,4 @@
-//! `rollproof prove --baseline FILE`: what was accepted of a plan, and whether it is worse now.
+//! `rollproof prove --baseline FILE`: saves a proof's result, or checks a proof for regressions against a saved one.
 
 use std::fs::File;
 use std::io;
@@ -15,19 +15,19 @@ use super::args::Prove;
 use super::exit::{Exit, Failure};
 use super::files::{RunFolder, text};
 
-/// Lists of kinds are long.
+/// Width at which to wrap the error message, whose lists of fault kinds can be long.
 const COLUMNS: usize = 80;
 
-/// What the baseline says of a proof, in lines, and how the command ends by it.
+/// The report lines and exit code from checking or updating a baseline.
 pub(crate) struct Judged {
     pub(crate) lines: Vec<String>,
     pub(crate) exit: Exit,
 }
 
-/// Looks whether the file can be used for this proof, which may take hours.
+/// Checks that the baseline file is usable before starting a proof, which may take hours.
 ///
 /// # Errors
-/// When it cannot be read or written, or answers another question about the plan.
+/// If the file cannot be read or written, or its entry for this scenario was recorded with different options.
 pub(crate) fn ready(asked: &Prove, plan: &Scenario, ask: &Ask) -> Result<(), Failure> {
     let Some(file) = &asked.baseline else { return Ok(()) };
     if asked.update_baseline {
@@ -42,10 +42,10 @@ pub(crate) fn ready(asked: &Prove, plan: &Scenario, ask: &Ask) -> Result<(), Fai
     before.map_or(Ok(()), |before| same_question(file, before, &question(ask)))
 }
 
-/// Holds a proof against the file.
+/// Compares a proof with the baseline file.
 ///
 /// # Errors
-/// When the file cannot be read, or what it has of the plan answers another question.
+/// If the file cannot be read, or its entry for this scenario was recorded with different options.
 pub(crate) fn judge(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
     let (now, plan) = (Accepted::of(proof), plan_of(proof));
     let stored = read(file)?;
@@ -59,7 +59,7 @@ pub(crate) fn judge(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
     let exit = match (worse.is_empty(), proof.verdict) {
         (false, _) => Exit::Refuted,
         (true, Verdict::Undecided) => Exit::Undecided,
-        // A gap could hide a regression behind a failure that the baseline already has.
+        // Input that is not simulated could hide a regression behind a failure that is already in the baseline.
         (true, Verdict::Refuted) if proof.caveats.open_gaps().next().is_some() => Exit::Undecided,
         (true, Verdict::Holds | Verdict::Refuted) => Exit::Holds,
     };
@@ -107,13 +107,13 @@ fn same_question(file: &Path, before: &Accepted, now: &str) -> Result<(), Failur
     Err(Failure::Input(lines.join("\n")))
 }
 
-/// Accepts what a proof has found.
+/// Saves the result of a proof in the baseline file.
 ///
 /// # Errors
-/// When the file cannot be read or written.
+/// If the file cannot be read or written.
 pub(crate) fn accept(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
     let folder = folder_of(file);
-    // Until this function ends, so that of several proofs at once each finds what the others have accepted.
+    // Hold the lock until the function returns, so that concurrent proofs do not lose each other's updates.
     let _held = hold(file).map_err(|error| Failure::output(file, &error))?;
     let mut baseline = if file.exists() { read(file)? } else { BaselineFile::default() };
     let line = match Accepted::of(proof).unfinished {
@@ -130,14 +130,14 @@ fn folder_of(file: &Path) -> &Path {
     file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Waits until nobody else changes a baseline in this folder. The file itself cannot be locked: a write replaces it.
+/// Blocks until the baseline's directory is locked. The file itself cannot be locked, because a write replaces it.
 #[cfg(unix)]
 fn hold(file: &Path) -> io::Result<File> {
     let folder = File::open(folder_of(file))?;
     folder.lock()?;
     Ok(folder)
 }
-/// Only Unix can open a folder; elsewhere a file beside the baseline stands for it.
+/// Blocks until a `.lock` file next to the baseline is locked. Only Unix can open and lock a directory.
 #[cfg(not(unix))]
 fn hold(file: &Path) -> io::Result<File> {
     let beside = File::create(file.with_extension("lock"))?;

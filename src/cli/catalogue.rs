@@ -1,4 +1,4 @@
-//! `rollproof list`, `show` and `schema`: what is there by name.
+//! `rollproof list`, `show`, `guide` and `schema`: the built-in reference documentation.
 
 use rollproof::config::{Entry, manual_within, nearest};
 use rollproof::observe::laws;
@@ -16,17 +16,17 @@ use super::exit::{Exit, Failure};
 use super::scenarios;
 use super::terminal::Terminal;
 
-/// What each strategy does that its neighbours do not, as runs show it; `tests/strategies` writes and checks it.
+/// How each upgrade strategy differs from similar ones in simulation. Generated and checked by `tests/strategies`.
 const DIFFERENCES: &str = include_str!("../strategy/differences.md");
 
-/// A kind of things, its name and its members.
+/// A category of `rollproof list`, such as strategies or faults, and its entries.
 struct Shelf {
     kind: Kind,
     name: &'static str,
     things: Vec<Thing>,
 }
 
-/// One thing with a name.
+/// An entry of `rollproof list`, with its summary and the manual that `rollproof show` prints.
 pub(super) struct Thing {
     pub(super) name: String,
     pub(super) about: String,
@@ -40,7 +40,7 @@ impl Thing {
     }
 }
 
-/// Columns of what is listed and shown: the window's, but for programs the same everywhere.
+/// Output width: based on the terminal's width for text, and fixed for JSON.
 fn columns(args: &Args, terminal: &Terminal) -> usize {
     match args.output {
         Form::Text => terminal.look().columns.clamp(60, 130),
@@ -48,7 +48,7 @@ fn columns(args: &Args, terminal: &Terminal) -> usize {
     }
 }
 
-/// Everything with a name.
+/// All categories and their entries, with manuals wrapped to `columns`.
 fn shelves(columns: usize) -> Vec<Shelf> {
     let shelf = |kind, name, things| Shelf { kind, name, things };
     let strategies = catalog::CATALOG.iter().map(|strategy| Thing::of(strategy.entry, columns));
@@ -86,7 +86,7 @@ pub(super) fn entries(columns: usize) -> Vec<Thing> {
     shelves(columns).into_iter().flat_map(|shelf| shelf.things).collect()
 }
 
-/// Prints names with what they stand for.
+/// Prints the name and summary of each entry in the requested categories.
 pub(crate) fn list(args: &Args, list: &List, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let asked = |shelf: &Shelf| list.kind.is_none_or(|kind| kind == shelf.kind);
     let columns = columns(args, terminal);
@@ -114,7 +114,7 @@ fn as_text(shelves: &[Shelf], heads: bool, columns: usize) -> String {
     page
 }
 
-/// A line or two for each thing.
+/// Formats entries as two columns: the name and the wrapped summary.
 pub(super) fn lines(things: &[Thing], columns: usize) -> String {
     let longest = things.iter().map(|thing| thing.name.len()).max().unwrap_or_default();
     let mut page = String::new();
@@ -136,7 +136,7 @@ fn as_json(shelves: &[Shelf]) -> String {
     format!("{:#}\n", serde_json::Value::from(all))
 }
 
-/// Prints the manual of one thing.
+/// Prints the manual of one strategy, scenario, fault or other entry.
 pub(crate) fn show(args: &Args, show: &Show, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let columns = columns(args, terminal);
     let mut things = entries(columns);
@@ -205,7 +205,7 @@ pub(crate) fn schema(of: SchemaOf, terminal: &mut Terminal) -> Result<Exit, Fail
     Ok(Exit::Holds)
 }
 
-/// Refuses a strategy that is not there, with the one that was probably meant.
+/// Fails if no upgrade strategy has this name, and suggests the closest one.
 pub(crate) fn known_strategy(name: &str) -> Result<(), Failure> {
     match catalog::find(name) {
         Ok(_) => Ok(()),
@@ -213,7 +213,7 @@ pub(crate) fn known_strategy(name: &str) -> Result<(), Failure> {
     }
 }
 
-/// What is said of a name that nothing has.
+/// The error for an unknown name. Suggests `meant` if given, or else the command `where_to_look`.
 pub(super) fn unknown(what: &str, name: &str, meant: Option<&str>, where_to_look: &str) -> Failure {
     let help = match meant {
         Some(meant) => format!("did you mean `{meant}`?"),

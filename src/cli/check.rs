@@ -1,4 +1,4 @@
-//! `rollproof check`: what is wrong with a scenario, without running it.
+//! `rollproof check`: validates a scenario and reports risky settings without simulating the upgrade.
 
 use rollproof::prove::checks;
 use rollproof::report::figures::{counted, listed};
@@ -13,14 +13,14 @@ use super::plan::load;
 use super::run::failure;
 use super::terminal::Terminal;
 
-/// Reads the scenario and says what it shows of the plan; with `--resolved` prints it with every default filled in.
+/// Loads the scenario and prints its static findings or, with `--resolved`, the scenario with all defaults filled in.
 pub(crate) fn check(args: &Args, check: &Check, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let plan = load(&check.plan, terminal)?;
     if !plan.warnings.is_empty() {
         terminal.note(&format!("{:#}", plan.warnings));
     }
     grid::expand(&plan, &Request::default()).map_err(super::compare::refusal)?;
-    // Seed 1 stands for all: whether the pods fit at all hardly depends on luck.
+    // One seed is enough: whether the pods fit on the nodes hardly depends on the seed.
     sim::Simulation::new(&plan, 1, false).map_err(|error| failure(&error, 1))?;
     if check.resolved {
         terminal.print(scenario::resolved(&plan))?;
@@ -42,7 +42,7 @@ pub(crate) fn check(args: &Args, check: &Check, terminal: &mut Terminal) -> Resu
     Ok(Exit::Holds)
 }
 
-/// What was found, counted: the findings stand below, the warnings on stderr.
+/// The first line of the output, which counts the warnings (printed on stderr) and the findings (printed below it).
 fn headline(warnings: usize, findings: usize) -> String {
     let counts = [(warnings, "warning"), (findings, "finding")];
     let some = counts.into_iter().filter(|(count, _)| *count > 0);

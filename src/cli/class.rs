@@ -1,5 +1,5 @@
-//! `rollproof lab status`: how far a student or a class has come. Each folder is checked anew, so that nobody has to be
-//! believed.
+//! `rollproof lab status`: reports the progress of a student or a class. Every solution is checked again, instead of
+//! trusting a stored result.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use super::progress::Counted;
 use super::prove::failure;
 use super::terminal::Terminal;
 
-/// Prints the lab of a folder, those of the folders inside it, or those of each student's folder.
+/// Prints the status of the labs in `dir`, which is the directory of one lab, one student or a whole class.
 pub(super) fn status(dir: &Path, csv: bool, form: Form, terminal: &mut Terminal) -> Result<(), Failure> {
     let (folders, bar) = (folders(dir, terminal)?, Counted::new("checking lab directories", terminal.shows_progress()));
     let mut class = Vec::new();
@@ -33,7 +33,7 @@ pub(super) fn status(dir: &Path, csv: bool, form: Form, terminal: &mut Terminal)
     })
 }
 
-/// Folders with a plan: this one, or those inside it, or those inside them. One that cannot be read hides no other.
+/// Finds lab directories in `dir` and up to two levels below it. Unreadable subdirectories are reported and skipped.
 fn folders(dir: &Path, terminal: &Terminal) -> Result<Vec<PathBuf>, Failure> {
     if has_plan(dir) {
         return Ok(vec![dir.to_owned()]);
@@ -64,7 +64,7 @@ fn inside(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     Ok(entries.into_iter().map(|entry| entry.path()).filter(|path| path.is_dir()).collect())
 }
 
-/// What a check of one folder says. Why a file cannot be read is said on stderr: the others are shown all the same.
+/// Checks one lab directory. An unreadable file is reported on stderr and does not stop the other checks.
 fn progress(dir: &Path, folder: &Path, terminal: &Terminal) -> Result<Progress, Failure> {
     let text = fs::read_to_string(folder.join(PLAN)).unwrap_or_default();
     let (state, hints) = match Desk::at(folder) {
@@ -92,7 +92,7 @@ fn state(desk: &Desk, terminal: &Terminal) -> Result<State, Failure> {
         Ok(Checked::Passed) => Ok(State::Passed),
         Ok(Checked::Changed(_) | Checked::Unanswered(_) | Checked::Fails(..)) => Ok(State::Open),
         Err(Failed::Stopped) => Err(failure(Failed::Stopped)),
-        // Such as a cluster that has no room for the app: the plan's mistake, and no reason to stop here.
+        // An error in the student's scenario, such as pods that do not fit, must not stop the other checks.
         Err(failed) => {
             terminal.note(&failure(failed).to_string());
             Ok(State::Open)

@@ -27,7 +27,7 @@ use super::{answer, catalogue, index, part};
 /// The subdirectory that gets each variant's scenario.
 const VARIANTS: &str = "variants";
 
-/// What is compared.
+/// The variants to compare and the scenario they were derived from.
 struct Input {
     /// The scenario before it was varied.
     base: Scenario,
@@ -129,7 +129,7 @@ fn command(asked: &Compare) -> Vec<String> {
     words
 }
 
-/// Converts the problems of a scenario's variants.
+/// Converts the validation errors of a scenario's variants into a command failure.
 pub(super) fn refusal(refused: Refused) -> Failure {
     Failure::Refused { text: format!("{refused:#}"), problems: refused.records() }
 }
@@ -172,7 +172,7 @@ fn is_strategy_setting(setting: &str) -> bool {
 
 fn from_shards(shards: &Joined<Drawn>) -> Result<Input, Failure> {
     let (base, plans) = shards.plans()?;
-    // Shards of earlier releases have no grid, but every question lists the names.
+    // Shards of earlier releases have no grid, but the stored request always lists the variant names.
     let question: serde_json::Value = serde_json::from_str(shards.question()).unwrap_or_default();
     let name = |index: usize| question["plans"][index][0].as_str().unwrap_or_default().to_owned();
     let variants = plans.iter().enumerate().map(|(index, plan)| Variant { name: name(index), plan: plan.clone() });

@@ -1,4 +1,4 @@
-//! Every way the command can end. The numbers are a contract: documented, tested, never used again for another.
+//! Exit codes and command failures. The codes are a documented, tested contract and are never reassigned.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -9,23 +9,23 @@ use rollproof::report::safe::escaped;
 use rollproof::sim::outcome::Verdict;
 use serde_json::{Map, Value, json};
 
-/// How the command ended.
+/// The exit code of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Exit {
-    /// The plan holds; or what was asked for was shown.
+    /// The upgrade meets its objective, or the command succeeded.
     Holds = 0,
-    /// The plan is refuted: a law broke or the objective was missed; or what was to be checked is not so.
+    /// The upgrade violates an invariant or misses its objective, or a check such as `verify` failed.
     Refuted = 1,
-    /// Bad usage, a bad scenario, an unknown name, a plan that is not allowed.
+    /// Invalid usage, an invalid scenario, an unknown name or an upgrade that is not allowed.
     BadInput = 2,
-    /// A limit was reached before an answer.
+    /// No verdict: a limit was reached, or input that is not simulated could hide a violation.
     Undecided = 3,
     /// An output could not be written.
     Unwritable = 5,
-    /// An internal error or a broken invariant of the simulator (EX_SOFTWARE of sysexits.h).
+    /// An internal error or a failed self-check of the simulator (`EX_SOFTWARE` in sysexits.h).
     Internal = 70,
-    /// Interrupted (128 and the number of SIGINT, as shells count). What was finished is kept, nothing is half written.
+    /// Interrupted (128 + SIGINT, the shell convention). Completed work is saved, and no file is left half written.
     Interrupted = 130,
 }
 
@@ -45,37 +45,37 @@ impl From<Verdict> for Exit {
     }
 }
 
-/// Why the command could not do what it was asked.
+/// An error that ends a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
-    /// The input is bad. The text is rendered already: safe, of any number of lines.
+    /// Invalid input. The message is already formatted and escaped, and may have several lines.
     Input(String),
-    /// A scenario cannot be used.
+    /// A scenario failed validation.
     Refused {
-        /// Everything that is wrong with it, as [`Failure::Input`] has it.
+        /// All validation errors, formatted as for [`Failure::Input`].
         text: String,
-        /// The same for programs.
+        /// The validation errors as structured records, for JSON output.
         problems: Vec<Record>,
     },
     /// An output could not be written.
     Output {
-        /// The file or folder.
+        /// The file or directory that could not be written.
         path: PathBuf,
-        /// Why.
+        /// The underlying error message.
         reason: String,
-        /// The keys of the result that was to be kept there, for programs.
+        /// The fields of the result that could not be saved, to include in JSON output.
         result: Map<String, Value>,
     },
-    /// Our own mistake.
+    /// A bug in rollproof.
     Internal {
-        /// What happened.
+        /// Description of the error.
         message: String,
-        /// The seed that shows it, if a run was under way.
+        /// The seed that reproduces the error, if a run was in progress.
         seed: Option<u64>,
     },
-    /// A limit came before an answer. The text says which.
+    /// The command ended without a verdict. The message gives the reason.
     Undecided(String),
-    /// Somebody interrupted the work. The text says how far it had come.
+    /// The user pressed Ctrl-C. The message says how far the work got.
     Interrupted(String),
 }
 
@@ -85,12 +85,12 @@ impl Failure {
         Failure::Output { path: path.into(), reason: reason.to_string(), result: Map::new() }
     }
 
-    /// A name that nothing has; `help` says which there are.
+    /// The error for an unknown name. `help` tells the user how to find a valid one.
     pub(crate) fn unknown(what: &str, name: &str, help: &str) -> Failure {
         Failure::Input(format!("error: unknown {what} `{}`\n  help: {help}", escaped(name)))
     }
 
-    /// The failure for programs: the exit code, what went wrong, and each problem with its place where there are some.
+    /// The failure as JSON: the exit code, the message and any validation errors with their locations.
     pub(crate) fn json(&self) -> String {
         let problems = match self {
             Failure::Refused { problems, .. } => &problems[..],
@@ -109,7 +109,7 @@ impl Failure {
         rollproof::report::json::render(&failure)
     }
 
-    /// How the command ends by it.
+    /// The exit code for this failure.
     pub(crate) const fn exit(&self) -> Exit {
         match self {
             Failure::Input(_) | Failure::Refused { .. } => Exit::BadInput,
@@ -122,7 +122,7 @@ impl Failure {
 }
 
 impl fmt::Display for Failure {
-    /// For a terminal: input is escaped.
+    /// Formats the failure for a terminal, with control characters from the input escaped.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Failure::Input(text) | Failure::Refused { text, .. } => f.write_str(text.trim_end()),

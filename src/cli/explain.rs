@@ -16,7 +16,7 @@ use super::files::text;
 use super::run::failure;
 use super::terminal::Terminal;
 
-/// Replays what the folder tells of, and prints its chains.
+/// Replays the run or counterexample saved in a result directory, and prints the events that led to each violation.
 pub(crate) fn explain(args: &Args, asked: &Explain, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let folder = if asked.result.is_dir() { asked.result.clone() } else { parent(&asked.result) };
     let result = read(&folder.join("result.json"))?;
@@ -43,9 +43,9 @@ pub(crate) fn explain(args: &Args, asked: &Explain, terminal: &mut Terminal) -> 
         ));
     }
     let mut reasons = finished.outcome.reasons.clone();
-    // Gaps and assumptions have no chain of events.
+    // Caveats (input that is not simulated, assumed values) have no chain of events.
     reasons.retain(|reason| !reason.is_caveat());
-    // A counterexample's horizon is short: that it came first explains nothing, where a law broke.
+    // A counterexample has a short time limit, so reaching it is irrelevant if an invariant was also violated.
     if reasons.iter().any(|reason| reason.law != LIMIT) {
         reasons.retain(|reason| reason.law != LIMIT);
     }

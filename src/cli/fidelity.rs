@@ -1,4 +1,4 @@
-//! `rollproof fidelity`: measured clusters beside simulated ones.
+//! `rollproof fidelity`: compares the simulator's predictions with measurements from real clusters.
 
 use std::path::Path;
 
@@ -16,7 +16,7 @@ use super::files::{RunFolder, text};
 use super::progress::Counted;
 use super::terminal::Terminal;
 
-/// Compares, writes the folder, prints the result.
+/// Simulates the measured experiments, writes the result directory and prints the comparison.
 pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -> Result<Exit, Failure> {
     if let Some(only) = asked.only.as_deref().filter(|only| experiments::find(only).is_none()) {
         let names: Vec<&str> = CATALOG.iter().map(|experiment| experiment.name).collect();
@@ -44,7 +44,7 @@ pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -
     let told = |done, of| progress.set(done, of);
     let stop = Some(terminal.interrupt().flag());
     let work = Work { seeds: asked.seeds, jobs, progress: &told, stop };
-    // Public cases belong to the program, not to somebody's files or to one family.
+    // Include the built-in public cases only when neither `--measured` nor `--only` is given.
     let public = asked.measured.is_empty() && asked.only.is_none();
     let found = fidelity::compare(&cases, public, work).map_err(failure)?;
     drop(progress);
@@ -62,7 +62,7 @@ pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -
     })
 }
 
-/// The lines of the files, or those that come with the program.
+/// Reads the measurements in `files`, or the built-in ones if `files` is empty.
 fn lines(files: &[std::path::PathBuf]) -> Result<Vec<Line>, Unreadable> {
     let given = files.iter().map(|path| (name_of(path), text_of(path)));
     let own = MEASURED.iter().map(|(name, text)| ((*name).to_owned(), Ok((*text).to_owned())));
@@ -104,7 +104,7 @@ fn failure(failed: Failed) -> Failure {
     }
 }
 
-/// Writes the files; `result.json` last, so that it is there only if all the others are.
+/// Writes the charts and reports. `result.json` comes last, so that it exists only if all others do.
 fn keep(folder: &RunFolder, found: &Found) -> Result<(), Failure> {
     let defect = |error: fidelity_plot::DrawError| Failure::Internal { message: error.to_string(), seed: None };
     for family in &found.families {

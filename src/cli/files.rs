@@ -1,4 +1,4 @@
-//! Files, written whole or not at all.
+//! File access: result directories, atomic writes and text decoding.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -8,20 +8,20 @@ use rollproof::config::{no_text, utf16};
 
 use super::exit::Failure;
 
-/// Longest part of a folder's name that comes from a scenario, in bytes.
+/// Maximum length in bytes of a directory name derived from a scenario name.
 const SLUG: usize = 60;
 
-/// The folder of one run, ready to be written to.
+/// An output directory whose files are written atomically.
 #[derive(Debug)]
 pub(crate) struct RunFolder {
     path: PathBuf,
 }
 
 impl RunFolder {
-    /// Makes `out/<scenario>/<hash12>-seed<N>/`, and finds out that it can be written to.
+    /// Creates `out/<scenario>/<hash12>-seed<N>/` for a single run, and checks that it is writable.
     ///
     /// # Errors
-    /// The path that cannot be made or written, or that is a symbolic link and so leads elsewhere.
+    /// If a directory cannot be created or written to, or is a symbolic link.
     pub(crate) fn prepare(out: &Path, scenario: &str, hash: &str, seed: u64) -> Result<RunFolder, Failure> {
         let hash: String = hash.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
         let parent = out.join(slug(scenario));
@@ -29,11 +29,11 @@ impl RunFolder {
         RunFolder::made(out, &[&parent, &path])
     }
 
-    /// Makes `out/<scenario>/<hash12>-<name>/`, for many runs, and finds out that it can be written to. The name holds a
-    /// hash of what was asked, so that other questions have other folders.
+    /// Creates `out/<scenario>/<hash12>-<name>/` for a proof or comparison, and checks that it is writable. `name`
+    /// includes a hash of the options, so that different options get different directories.
     ///
     /// # Errors
-    /// As [`RunFolder::prepare`].
+    /// See [`RunFolder::prepare`].
     pub(crate) fn prepare_search(out: &Path, scenario: &str, hash: &str, name: &str) -> Result<RunFolder, Failure> {
         let hash: String = hash.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
         let parent = out.join(slug(scenario));
@@ -41,20 +41,20 @@ impl RunFolder {
         RunFolder::made(out, &[&parent, &path])
     }
 
-    /// Makes `out/<name>/`, for what is no single run, and finds out that it can be written to.
+    /// Creates `out/<name>/` and checks that it is writable.
     ///
     /// # Errors
-    /// As [`RunFolder::prepare`].
+    /// See [`RunFolder::prepare`].
     pub(crate) fn plain(out: &Path, name: &str) -> Result<RunFolder, Failure> {
         RunFolder::made(out, &[&out.join(slug(name))])
     }
 
-    /// A folder that is there, whatever it is called.
+    /// Wraps an existing directory without checking it.
     pub(crate) fn existing(path: &Path) -> RunFolder {
         RunFolder { path: path.to_owned() }
     }
 
-    /// Makes the folders, each inside the one before, and keeps the last.
+    /// Creates the nested `folders`, rejecting symbolic links, and returns the innermost after a test write.
     fn made(out: &Path, folders: &[&PathBuf]) -> Result<RunFolder, Failure> {
         fs::create_dir_all(out).map_err(|error| Failure::output(out, &error))?;
         for folder in folders {
@@ -71,13 +71,11 @@ impl RunFolder {
         Ok(folder)
     }
 
-    /// Where it is.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Writes a file: afterwards it is there with all of these bytes and they are on the disk, or what was there
-    /// before is unchanged.
+    /// Writes a file atomically and syncs it to disk. If the write fails, an existing file is unchanged.
     pub(crate) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), Failure> {
         self.write_with(name, |file| file.write_all(bytes))
     }
@@ -106,18 +104,18 @@ impl RunFolder {
             .and_then(|()| rename(&temp, &target))
             .and_then(|()| sync_folder(&self.path));
         written.map_err(|error| {
-            // Nothing more can be done if this fails too; the name says what it is.
+            // A failed cleanup is ignored; the `.tmp` suffix identifies the leftover file.
             let _ = fs::remove_file(&temp);
             Failure::output(target, &error)
         })
     }
 
-    /// A new file beside its target, so that a rename stays on one file system.
+    /// Creates a temporary file next to the target, so that the rename stays on one file system.
     fn temporary(&self, name: &str) -> Result<(PathBuf, File), Failure> {
         let temp = self.path.join(format!(".{name}.{}.tmp", std::process::id()));
         let create = || OpenOptions::new().write(true).create_new(true).open(&temp);
         let file = match create() {
-            // Left by a process of the same number that was killed.
+            // Left behind by a killed process that had the same PID.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 fs::remove_file(&temp).and_then(|()| create())
             }
@@ -153,7 +151,7 @@ pub(crate) fn is_taken(path: &Path) -> bool {
     resolved.symlink_metadata().is_ok()
 }
 
-/// The text of a file that another program, an editor or a shell may have saved: without the mark that some put before it.
+/// Reads a UTF-8 or UTF-16 text file and strips any byte order mark.
 pub(crate) fn text(path: &Path) -> Result<String, String> {
     let bytes = fs::read(path).map_err(|error| format!("cannot read the file: {error}"))?;
     let text = match (utf16(&bytes), no_text(&bytes)) {
@@ -166,7 +164,7 @@ pub(crate) fn text(path: &Path) -> Result<String, String> {
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }
 
-/// Makes a rename last through a power cut. Only Unix can open a folder for that.
+/// Syncs a directory so that a rename survives a power failure. Only Unix can open a directory for this.
 #[cfg(unix)]
 fn sync_folder(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
@@ -176,9 +174,9 @@ fn sync_folder(_: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// A folder's name from a scenario's: lower case letters, digits and single dashes.
+/// Converts a scenario name into a directory name of lowercase letters, digits and single dashes.
 ///
-/// Different scenarios may share one; their runs are told apart by the hash.
+/// Different scenarios may get the same slug; the scenario hash keeps their results apart.
 pub(crate) fn slug(name: &str) -> String {
     let mut slug = String::new();
     for c in name.chars() {
@@ -195,7 +193,7 @@ pub(crate) fn slug(name: &str) -> String {
     slug.truncate(kept);
     match slug.as_str() {
         "" => "scenario".to_owned(),
-        // Names of devices under Windows.
+        // Reserved device names on Windows.
         "con" | "prn" | "aux" | "nul" => format!("{slug}-scenario"),
         device if device.len() == 4 && (device.starts_with("com") || device.starts_with("lpt")) => {
             format!("{slug}-scenario")

@@ -1,4 +1,4 @@
-//! Panics become exit 70 with the seed that shows them.
+//! Converts a panic into exit code 70, with the seed that reproduces it.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
@@ -9,7 +9,7 @@ thread_local! {
     static LAST: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Does the work; a panic in it is an internal error that names its place and the seed.
+/// Calls `work`, and converts a panic into an internal error with the panic's location and the seed.
 pub(crate) fn guarded(seed: Option<u64>, work: impl FnOnce() -> Result<Exit, Failure>) -> Result<Exit, Failure> {
     let before = take_hook();
     set_hook(Box::new(|panic| LAST.with_borrow_mut(|last| *last = Some(panic.to_string()))));

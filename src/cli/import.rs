@@ -1,4 +1,4 @@
-//! `rollproof import`: the files of a cluster to a scenario on stdout, and what came of them to stderr.
+//! `rollproof import`: converts manifests into a scenario on stdout, with warnings and a summary on stderr.
 
 use rollproof::import::{self, GATHER, Imported, Options, Wanted};
 use rollproof::report::formats::reproduce;
@@ -11,7 +11,7 @@ use super::manifests;
 use super::stdin;
 use super::terminal::Terminal;
 
-/// Prints the scenario, after it has been read as every command would read it.
+/// Imports the manifests, prints the scenario, and validates it as any other command would.
 pub(crate) fn import(args: &Args, asked: &Import, terminal: &mut Terminal) -> Result<Exit, Failure> {
     if asked.print_command {
         let command = gather_command(asked, terminal)?;
@@ -25,7 +25,7 @@ pub(crate) fn import(args: &Args, asked: &Import, terminal: &mut Terminal) -> Re
         Form::Text => terminal.print(&imported.scenario)?,
         Form::Json => terminal.print(&json::render(&imported.json()))?,
     }
-    // After the text, which its places speak of, and which somebody may want to mend.
+    // Validate after printing: error locations refer to the printed text, which the user may want to fix.
     match scenario::parse("<imported>", &imported.scenario, &[], None) {
         Err(refused) => return Err(Failure::Input(format!("{refused:#}"))),
         Ok(sound) if !sound.warnings.is_empty() => terminal.note(&format!("{:#}", sound.warnings)),

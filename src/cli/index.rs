@@ -1,4 +1,4 @@
-//! The index of a folder of results: each result's folder with the first line of its report.
+//! Maintains `index.md` in the output directory: a table of all results with the first line of each report.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -9,18 +9,18 @@ use rollproof::report::safe::escaped;
 use super::exit::Failure;
 use super::files::RunFolder;
 
-/// The index's file, beside the scenarios' folders.
+/// Name of the index file at the top of the output directory.
 const INDEX: &str = "index.md";
-/// What stands first in each result's folder.
+/// The report in each result directory, whose first line goes into the index.
 const REPORT: &str = "report.txt";
 
-/// How it begins; a file of this name that begins otherwise is somebody else's.
+/// First line of the index. An `index.md` that starts differently is not ours and is left alone.
 const HEAD: &str = "# Results of rollproof\n";
 
-/// Writes the index of this folder anew, from what lies there. A file that is not ours stays.
+/// Regenerates the index from the results in `out`. Leaves an `index.md` that rollproof did not write unchanged.
 ///
 /// # Errors
-/// When it cannot be written.
+/// If the index cannot be written.
 pub(crate) fn keep(out: &Path) -> Result<(), Failure> {
     if fs::read(out.join(INDEX)).is_ok_and(|bytes| !bytes.starts_with(HEAD.as_bytes())) {
         return Ok(());
@@ -36,7 +36,7 @@ pub(crate) fn keep(out: &Path) -> Result<(), Failure> {
     RunFolder::existing(out).write(INDEX, text.as_bytes())
 }
 
-/// The folders inside one, by name; none where it cannot be read.
+/// The sorted subdirectories of `of`, without symbolic links. Empty if it cannot be read.
 fn folders(of: &Path) -> Vec<PathBuf> {
     let inside = fs::read_dir(of).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
     let mut found: Vec<PathBuf> = inside.filter(|path| path.is_dir() && !path.is_symlink()).collect();
@@ -44,7 +44,7 @@ fn folders(of: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Whether a folder is called as those of results are: a hash, a dash, and what was asked.
+/// Whether a directory is named like a result: 12 hex digits followed by a dash.
 fn is_result(folder: &Path) -> bool {
     let name = folder.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     name.split_once('-').is_some_and(|(hash, _)| hash.len() == 12 && hash.chars().all(|c| c.is_ascii_hexdigit()))
@@ -56,7 +56,7 @@ fn first_line(file: &Path) -> Option<String> {
     Some(line.trim_end().to_owned())
 }
 
-/// Text in a cell of a Markdown table.
+/// Escapes text for a Markdown table cell.
 fn cell(text: &str) -> String {
     let mut cell = String::new();
     for c in escaped(text).chars() {

@@ -1,4 +1,4 @@
-//! `rollproof init`: a first scenario, to be changed.
+//! `rollproof init`: creates a starter scenario file.
 
 use std::fs;
 use std::path::Path;
@@ -13,10 +13,10 @@ use super::exit::{Exit, Failure};
 use super::files::{RunFolder, is_taken};
 use super::terminal::Terminal;
 
-/// The keys that people change most; `tests/command/cli.rs` holds it to what its comments say.
+/// The starter scenario, with the most commonly changed keys. `tests/command/cli.rs` checks the claims in its comments.
 const FIRST: &str = include_str!("first.toml");
 
-/// Writes the file, or prints it, and says what to do next.
+/// Writes or prints the starter scenario, and suggests the next command.
 pub(crate) fn init(asked: &Init, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let text = match &asked.from {
         None => FIRST,
@@ -36,7 +36,7 @@ pub(crate) fn init(asked: &Init, terminal: &mut Terminal) -> Result<Exit, Failur
     Ok(Exit::Holds)
 }
 
-/// Fails if the path is taken.
+/// Fails if the path already exists.
 pub(crate) fn is_free(file: &Path) -> Result<(), Failure> {
     if !is_taken(file) {
         return Ok(());

@@ -1,16 +1,16 @@
-//! SIGINT (Ctrl-C): the first asks for an end, the second ends at once.
+//! SIGINT (Ctrl-C) handling: the first signal requests a clean stop, and the second exits immediately.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::exit::Exit;
 
-/// Whether somebody has interrupted the command. Clones share one answer.
+/// A flag that is set when the user presses Ctrl-C. Clones share the flag.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Interrupt(Arc<AtomicBool>);
 
 impl Interrupt {
-    /// Hears SIGINT from now on, and Ctrl-C under Windows. Where there is no hearing it, it ends the process as usual.
+    /// Installs the handler for SIGINT, or Ctrl-C on Windows. If that fails, the signal ends the process as usual.
     pub(crate) fn listen() -> Interrupt {
         let interrupt = Interrupt::default();
         let heard = Arc::clone(&interrupt.0);
@@ -19,17 +19,17 @@ impl Interrupt {
                 std::process::exit(Exit::Interrupted as i32);
             }
         };
-        // The only way to fail is a system without signals.
+        // This fails only on a system without signals.
         let _ = ctrlc::set_handler(handler);
         interrupt
     }
 
-    /// Whether it has happened.
+    /// Whether the user has pressed Ctrl-C.
     pub(crate) fn happened(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// For work that looks for itself.
+    /// The underlying flag, for simulation code to poll.
     pub(crate) fn flag(&self) -> &AtomicBool {
         &self.0
     }

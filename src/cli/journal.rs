@@ -1,8 +1,7 @@
-//! Finished batches of a proof, or runs of a comparison, in a file, so that one that was interrupted or killed goes on
-//! where it was.
+//! A journal file of a proof's completed batches or a comparison's completed runs, for resuming after an interruption.
 //!
-//! The file's first line says what was asked, and whoever asks anything else begins anew. Each further line is one batch, or
-//! run, behind the checksum of its text; a line that was cut off by a kill is left out, and so is all behind it.
+//! The first line identifies the request; a different request starts a new journal. Each further line is a checksum
+//! followed by one batch or run. A truncated or corrupt line is dropped, along with everything after it.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -17,25 +16,25 @@ use serde::{Deserialize, Serialize};
 
 use super::exit::Failure;
 
-/// The file in the folder.
+/// Name of the journal file in a result directory.
 pub(crate) const NAME: &str = "state.jsonl";
 
-/// What is finished, by name, in a file.
+/// Completed batches or runs by name, backed by an append-only file.
 pub(crate) struct FileJournal<T> {
     known: BTreeMap<String, T>,
-    /// What other processes have found.
+    /// Results from the shards that are being merged.
     joined: BTreeMap<String, T>,
-    /// The file; or why nothing more is kept, which ends no search: its verdict is worth more than its files.
+    /// The open file, or the error that stopped journaling. The search continues without a journal to reach a verdict.
     file: Result<(File, PathBuf), Failure>,
-    /// It ends a part, though, whose journal is all that comes of it.
+    /// Whether a write error is fatal. True for a shard, whose only output is its journal.
     is_needed: bool,
 }
 
 impl<T: DeserializeOwned + Serialize> FileJournal<T> {
-    /// Opens the file in a folder, if there is one; `asked` is what was asked, on one line.
+    /// Opens or creates the journal in `folder`. `asked` is one line that identifies the request.
     ///
     /// # Errors
-    /// When it cannot be written, and is needed.
+    /// If `is_needed` is set and the file cannot be written.
     pub(crate) fn open(
         folder: Result<&Path, &Failure>,
         asked: &str,
@@ -58,10 +57,10 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         }
     }
 
-    /// Whether all was written so far.
+    /// Checks that all writes have succeeded so far.
     ///
     /// # Errors
-    /// What could not be.
+    /// The error that stopped journaling.
     pub(crate) fn kept(&self) -> Result<(), Failure> {
         self.file.as_ref().map(drop).map_err(Failure::clone)
     }
@@ -76,32 +75,32 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
         Ok(())
     }
 
-    /// What is known beside, from other journals of the same question, is known here, too, once it is asked for.
+    /// Makes the results of shards of the same request available for lookup.
     pub(crate) fn join(&mut self, others: BTreeMap<String, T>) {
         self.joined = others;
     }
 
-    /// How many batches or runs are known.
+    /// The number of batches or runs that the file held when it was opened.
     pub(crate) fn count(&self) -> usize {
         self.known.len()
     }
 }
 
-/// What was asked in a folder; nothing where there is no journal.
+/// The request recorded in the journal in `folder`, or `None` if there is no journal.
 pub(crate) fn question_in(folder: &Path) -> Option<String> {
     let mut line = String::new();
     BufReader::new(File::open(folder.join(NAME)).ok()?).read_line(&mut line).ok()?;
     line.strip_suffix('\n').map(str::to_owned)
 }
 
-/// What is finished in a folder.
+/// The completed batches or runs in the journal in `folder`.
 pub(crate) fn found_in<T: DeserializeOwned>(folder: &Path) -> BTreeMap<String, T> {
     let text = std::fs::read_to_string(folder.join(NAME)).unwrap_or_default();
     let asked = text.lines().next().unwrap_or_default();
     read(&text, asked).0
 }
 
-/// What is finished in a file's text, and how many of its bytes are sound.
+/// Parses a journal, and returns its entries and the length in bytes of its valid prefix.
 fn read<T: DeserializeOwned>(text: &str, asked: &str) -> (BTreeMap<String, T>, usize) {
     let mut known = BTreeMap::new();
     let mut lines = text.split_inclusive('\n');
@@ -134,7 +133,8 @@ fn append(mut file: &File, name: &str, found: &impl Serialize) -> std::io::Resul
     file.flush()
 }
 
-/// The file with so many sound bytes, open at their end; without any, with its first line.
+/// Opens the journal for appending, truncated to `sound` bytes. Writes `asked` as the first line if that leaves it
+/// empty.
 fn cut_to(path: &Path, sound: usize, asked: &str) -> std::io::Result<File> {
     let mut file = OpenOptions::new().create(true).truncate(false).write(true).open(path)?;
     file.set_len(sound as u64)?;

@@ -1,4 +1,4 @@
-//! `rollproof lab`: lists exercises, starts one in a folder, checks it, gives hints and, to teachers, answers.
+//! `rollproof lab`: lists, starts and checks exercises, and shows hints and reference solutions.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -16,13 +16,13 @@ use super::files::{RunFolder, is_taken};
 use super::prove::failure;
 use super::terminal::Terminal;
 
-/// The student's plan, and answers where something is asked.
+/// The scenario file that the student edits in a lab directory.
 pub(super) const PLAN: &str = "plan.toml";
 const ANSWERS: &str = "answers.toml";
-/// How many hints were given.
+/// The file that records how many hints the student has seen.
 const HINTS: &str = ".hints";
 
-/// A student's folder.
+/// The loaded contents of a student's lab directory.
 pub(super) struct Desk {
     dir: PathBuf,
     number: usize,
@@ -32,7 +32,7 @@ pub(super) struct Desk {
     answers: String,
 }
 
-/// Does what was asked for.
+/// Runs the requested `lab` subcommand.
 pub(crate) fn lab(args: &Args, asked: &Labs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let form = args.output;
     match &asked.action {
@@ -92,7 +92,7 @@ fn check(desk: &Desk, form: Form, terminal: &mut Terminal) -> Result<Exit, Failu
 
 fn hint(desk: &Desk, form: Form, terminal: &mut Terminal) -> Result<(), Failure> {
     let hints = desk.lab.hints;
-    // After the last hint comes the last hint.
+    // Repeat the last hint once all have been shown.
     let next = hints_given(&desk.dir).min(hints.len().saturating_sub(1));
     if let Some(hint) = hints.get(next) {
         terminal.print(&match form {
@@ -103,7 +103,7 @@ fn hint(desk: &Desk, form: Form, terminal: &mut Terminal) -> Result<(), Failure>
     RunFolder::existing(&desk.dir).write(HINTS, format!("{}\n", next + 1).as_bytes())
 }
 
-/// Each answer is tried before it is shown; one that does not pass ends in 1.
+/// Tests and prints the reference solutions. Exits 1 if any of them fails.
 fn answers(number: Option<usize>, form: Form, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let labs = match number {
         Some(number) => vec![find(number)?],
@@ -126,7 +126,7 @@ fn hints_given(dir: &Path) -> usize {
 }
 
 impl Desk {
-    /// The lab of a folder, the student's text and the plan that it says, and the answers.
+    /// Loads the student's scenario and answers from `dir`, and identifies the lab by the scenario's name.
     pub(super) fn at(dir: &Path) -> Result<Desk, Failure> {
         let path = dir.join(PLAN);
         let shown = path.to_string_lossy();
@@ -147,18 +147,18 @@ impl Desk {
         Ok(Desk { dir: dir.to_owned(), number, lab, text, plan, answers })
     }
 
-    /// What a check says now.
+    /// Checks the student's current solution.
     pub(super) fn checked(&self, terminal: &Terminal) -> Result<Checked, rollproof::prove::Failed> {
         lab::check(self.lab, (&self.text, &self.plan), &self.answers, terminal.interrupt().flag())
     }
 
-    /// Hints that were asked for.
+    /// The number of hints that the student has seen.
     pub(super) fn hints(&self) -> usize {
         hints_given(&self.dir).min(self.lab.hints.len())
     }
 }
 
-/// The file of answers; empty where there is none yet.
+/// Reads and validates the student's answers file. Returns an empty string if it does not exist.
 fn given(path: &Path) -> Result<String, Failure> {
     let shown = path.to_string_lossy();
     let answers = match fs::read_to_string(path) {

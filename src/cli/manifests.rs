@@ -36,7 +36,7 @@ pub(crate) fn read(input: &Input, mut stdin: &[u8], terminal: &Terminal) -> Resu
     Ok(files)
 }
 
-/// Ctrl-C also ends kubectl, kustomize and helm, which is not an error in the input.
+/// Converts a read error. Ctrl-C also kills kubectl, kustomize and helm, which is reported as an interruption.
 pub(crate) fn failure(error: &Unusable, terminal: &Terminal) -> Failure {
     match terminal.interrupt().happened() {
         true => Failure::Interrupted("stopped while reading the input".to_owned()),

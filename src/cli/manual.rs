@@ -1,4 +1,4 @@
-//! `rollproof completions` and `rollproof man`: what shells and `man` know of the command, made of its own arguments.
+//! `rollproof completions` and `rollproof man`: shell completions and man pages, generated from the clap definitions.
 
 use clap::CommandFactory;
 use clap_complete::{Shell, generate};
@@ -8,7 +8,7 @@ use super::args::Args;
 use super::exit::{Exit, Failure};
 use super::terminal::Terminal;
 
-/// Prints the script that completes the command's words in a shell.
+/// Prints the completion script for a shell.
 pub(crate) fn completions(shell: Shell, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut script = Vec::new();
     generate(shell, &mut Args::command(), "rollproof", &mut script);
@@ -16,10 +16,10 @@ pub(crate) fn completions(shell: Shell, terminal: &mut Terminal) -> Result<Exit,
     Ok(Exit::Holds)
 }
 
-/// Prints the page of the command, or of one of its commands, for `man`.
+/// Prints the man page for rollproof, or for the subcommand `of`.
 pub(crate) fn man(of: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let mut all = Args::command();
-    // Hands the options that all commands have to each of them.
+    // Propagate the global options to the subcommands.
     all.build();
     let command = match of {
         None => all,

@@ -1,7 +1,6 @@
-//! `rollproof merge`: the parts that several processes have made, joined into the proof, or the comparison, that one would
-//! have made.
+//! `rollproof merge`: combines the shards of a proof or comparison into the result that one process would produce.
 //!
-//! Joined, the work goes on from all that is known: what a part lacks is run here, and a part that is missing is named.
+//! The original command resumes from the shards' journals and runs whatever they lack. A missing shard is an error.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -22,9 +21,9 @@ use super::part::{self, Found, NOTE};
 use super::prove::prove_with;
 use super::terminal::Terminal;
 
-/// What the parts of one question have found.
+/// The combined results of all shards of one request.
 pub(crate) struct Joined<T> {
-    /// One of the parts.
+    /// The first shard's directory, for error messages.
     folder: PathBuf,
     question: String,
     plans: Vec<Scenario>,
@@ -57,7 +56,7 @@ impl<T> Joined<T> {
         self.grid.as_ref()
     }
 
-    /// The plan that was asked about, and its variants.
+    /// The base scenario and, for a comparison, its variants.
     pub(crate) fn plans(&self) -> Result<(Scenario, &[Scenario]), Failure> {
         let (first, others) = self.plans.split_first().ok_or_else(|| part::unusable(&self.folder.join(NOTE)))?;
         Ok((first.clone(), others))
@@ -94,7 +93,7 @@ fn older_model(stored: &str, current: &str) -> Option<u32> {
     (model < own_model && request == own_request).then_some(model)
 }
 
-/// Joins the parts, and goes on with what they have found.
+/// Checks that the shards are complete and belong together, then resumes their command from their results.
 pub(crate) fn merge(args: &Args, asked: &Merge, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let parts = part::find(&asked.parts)?;
     let Some(first) = parts.first() else {
@@ -119,7 +118,7 @@ pub(crate) fn merge(args: &Args, asked: &Merge, terminal: &mut Terminal) -> Resu
     }
 }
 
-/// What is said where parts are missing, with the command that makes the first of them.
+/// If any shards are missing, an error message that lists them and gives the command to run the first.
 fn missing(parts: &[Found]) -> Option<String> {
     let first = parts.first()?;
     let there: BTreeSet<u32> = parts.iter().map(|part| part.note.part).collect();
@@ -136,7 +135,7 @@ fn missing(parts: &[Found]) -> Option<String> {
     ))
 }
 
-/// What is said of parts that do not belong together.
+/// The error message for two shards that do not belong together.
 fn mixed(first: &Found, other: &Found) -> String {
     let why = match first.question == other.question {
         true => format!("the total shard counts differ ({} and {})", first.note.of, other.note.of),
@@ -150,7 +149,7 @@ fn mixed(first: &Found, other: &Found) -> String {
     )
 }
 
-/// In what two questions differ.
+/// Describes how two stored JSON requests differ.
 fn differing(one: &str, other: &str) -> String {
     let [one, other] = [one, other].map(|text| serde_json::from_str::<Map<String, Value>>(text).unwrap_or_default());
     if one.contains_key("plans") != other.contains_key("plans") {

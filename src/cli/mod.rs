@@ -1,7 +1,7 @@
-//! Floor 10: people. The only floor that reads arguments, writes files and knows a terminal.
+//! Command-line interface: the only layer that parses arguments, writes files and uses the terminal.
 //!
-//! Results go to stdout through [`terminal::Terminal`], everything else to stderr; every way to end is in
-//! [`exit::Exit`].
+//! Results go to stdout through [`terminal::Terminal`], and everything else to stderr. [`exit::Exit`] lists the exit
+//! codes.
 
 mod advise;
 mod aliases;
@@ -48,7 +48,7 @@ use args::{Args, Command, Form, Parsed, UsageError};
 use exit::{Exit, Failure};
 use terminal::Terminal;
 
-/// Reads the arguments, does what they ask for, and says how it ended.
+/// Parses the arguments, runs the command and returns its exit code.
 pub(crate) fn main() -> ExitCode {
     let Parsed { args, scenario_variables } = match args::parse() {
         Ok(parsed) => parsed,
@@ -81,13 +81,13 @@ pub(crate) fn main() -> ExitCode {
     };
     let ended = guard::guarded(seed, || dispatch(&args, &mut terminal));
     let exit = match ended {
-        // It came too late to stop anything: all is kept, and the caller still hears of it.
+        // Ctrl-C came too late to stop the work. All results are saved, but the exit code still reports it.
         Ok(_) if terminal.interrupt().happened() => Exit::Interrupted,
         Ok(exit) => exit,
         Err(failure) => {
             terminal.say(&failure.to_string());
             if args.output == Form::Json {
-                // Who reads JSON learns of the failure there; where even that cannot be written, the exit code tells.
+                // Also report the failure as JSON. If stdout is not writable, the exit code still signals it.
                 let _ = terminal.print(&failure.json());
             }
             failure.exit()
@@ -120,7 +120,7 @@ fn dispatch(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure> {
     }
 }
 
-/// Prints help, a version or what is wrong with the arguments. A closed pipe is no error here either.
+/// Prints help, the version or a usage error. Write errors, such as a closed pipe, are ignored.
 fn usage(UsageError { error, variables }: &UsageError) -> Exit {
     let _ = error.print();
     if !variables.is_empty() {

@@ -1,26 +1,26 @@
-//! How long what remains takes, by the pace so far.
+//! Estimates the remaining time from the rate of progress so far.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// Less than this says nothing yet: so long, and so many pieces.
+/// The minimum time and number of completed items to base an estimate on.
 const LEAST: (Duration, u64) = (Duration::from_secs(3), 16);
 
-/// How much was done at which moments.
+/// Estimates the remaining time from samples of elapsed time and completed items.
 ///
-/// The pace is that of the later half: what comes first may be slower than the rest, or known from an earlier proof.
+/// Only the later half of the elapsed time counts, because early work may be slower, or restored from a journal.
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
-    /// The earliest lies in the middle of the time, about.
+    /// Samples of elapsed time and completed items. The oldest is from about half of the elapsed time.
     marks: VecDeque<(Duration, u64)>,
     now: (Duration, u64),
 }
 
 impl Pace {
-    /// After this time so much is done.
+    /// Records that `done` items are complete after the time `passed`.
     pub(crate) fn add(&mut self, passed: Duration, done: u64) {
         self.now = (passed, done);
-        // A few dozen marks are enough, however long it lasts.
+        // Space the samples geometrically, so that a few dozen cover any duration.
         if self.marks.back().is_none_or(|(last, _)| passed >= *last + *last / 32 + LEAST.0 / 32) {
             self.marks.push_back(self.now);
         }
@@ -29,7 +29,7 @@ impl Pace {
         }
     }
 
-    /// How long the rest of so much takes; `None` while nobody can say.
+    /// The estimated time until `of` items are complete. `None` if there is too little data or nothing remains.
     pub(crate) fn left(&self, of: u64) -> Option<Duration> {
         let (since, before) = self.marks.front()?;
         let (time, made) = (self.now.0.checked_sub(*since)?, self.now.1.checked_sub(*before)?);
@@ -43,7 +43,7 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// The pace after these seconds, each with how much was done by then.
+    /// The estimated seconds left after these samples of elapsed seconds and completed items.
     fn left(told: impl IntoIterator<Item = (u64, u64)>, of: u64) -> Option<u64> {
         let mut pace = Pace::default();
         told.into_iter().for_each(|(second, done)| pace.add(Duration::from_secs(second), done));

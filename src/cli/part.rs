@@ -1,4 +1,4 @@
-//! A part of a proof or of a comparison, in a folder: its journal, and a note of which part it is and of what.
+//! A shard of a proof or comparison on disk: a directory with a journal and a metadata file.
 
 use std::path::{Path, PathBuf};
 
@@ -15,20 +15,20 @@ use super::files::RunFolder;
 use super::journal;
 use super::terminal::Terminal;
 
-/// The note in a part's folder.
+/// Name of the metadata file in a shard's directory.
 pub(crate) const NOTE: &str = "part.json";
-/// A part's folder lies so deep below `--out` at most.
+/// Maximum depth of a shard's directory below `--out`.
 const DEPTH: usize = 2;
 
-/// Which part a folder holds, and of what.
+/// Metadata of a shard: its number, the shard count, and the command and scenarios that it ran.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Note {
     pub(crate) part: u32,
     pub(crate) of: u32,
-    /// The command as it was given, but for `--shard` and `--out`. None in a note of an older program.
+    /// The original command without `--shard` and `--out`. Empty in shards of earlier releases.
     #[serde(default)]
     pub(crate) words: Vec<String>,
-    /// A proof's plan; or the one that a comparison varies, and then its variants.
+    /// A proof's scenario, or a comparison's base scenario followed by its variants.
     #[serde(default)]
     pub(crate) plans: Vec<KeptPlan>,
     /// How a comparison's variants were derived. Absent for a proof and in shards of earlier releases.
@@ -43,10 +43,10 @@ impl Note {
     }
 }
 
-/// A plan as it was read: the files that it came from may be on another machine.
+/// A copy of a scenario stored in a shard, because the original files may be on another machine.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct KeptPlan {
-    /// For a scenario that gives itself none; written into its text, it would be another scenario.
+    /// The name for a scenario without a `name` key. Adding that key to the TOML would change the scenario's hash.
     name: String,
     toml: String,
 }
@@ -61,16 +61,16 @@ impl KeptPlan {
     }
 }
 
-/// A part that was found.
+/// A completed shard found on disk.
 #[derive(Debug)]
 pub(crate) struct Found {
     pub(crate) folder: PathBuf,
     pub(crate) note: Note,
-    /// Everything that its answer depends on, on one line.
+    /// Everything that the shard's results depend on, as one line of JSON.
     pub(crate) question: String,
 }
 
-/// The end of a folder's name: which part it holds, if it is one.
+/// Appends the shard number and count, if any, to the name of a result directory.
 pub(crate) fn folder_name(name: String, part: Option<Part>) -> String {
     match part {
         Some(part) => format!("{name}-part-{}-of-{}", part.number, part.of),
@@ -78,7 +78,7 @@ pub(crate) fn folder_name(name: String, part: Option<Part>) -> String {
     }
 }
 
-/// Ends a part of so many batches or runs: its note is written last, so that it is there only if the part is whole.
+/// Finishes a shard and reports it. The metadata file is written last, so that it exists only for a complete shard.
 pub(crate) fn keep(folder: &RunFolder, note: &Note, done: &str, terminal: &mut Terminal) -> Result<Exit, Failure> {
     folder.write(NOTE, json::render(note).as_bytes())?;
     let path = folder.path().to_string_lossy().into_owned();
@@ -92,7 +92,7 @@ pub(crate) fn keep(folder: &RunFolder, note: &Note, done: &str, terminal: &mut T
     Ok(Exit::Holds)
 }
 
-/// The parts in and below folders, in order of their names.
+/// Finds the completed shards in and below `folders`, visiting subdirectories in name order.
 pub(crate) fn find(folders: &[PathBuf]) -> Result<Vec<Found>, Failure> {
     let mut notes = Vec::new();
     folders.iter().for_each(|folder| find_below(folder, DEPTH, &mut notes));
@@ -103,7 +103,7 @@ pub(crate) fn find(folders: &[PathBuf]) -> Result<Vec<Found>, Failure> {
     notes.into_iter().map(found).collect()
 }
 
-/// What is said of a part's file that cannot be used.
+/// The error for a damaged or incompatible shard file.
 pub(crate) fn unusable(file: &Path) -> Failure {
     Failure::Input(format!(
         "error: shard file `{}` is damaged or from an incompatible version of rollproof\n  help: run that shard again",

@@ -48,7 +48,7 @@ pub(crate) fn verify(
     let is_patched =
         |set: &String| set.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()));
     plan.overrides.retain(|set| !is_patched(set));
-    // The patch may close a gap, whose id is then unknown.
+    // The patch may remove the input that an `--accept` id refers to, which would make that id unknown.
     let accept = std::mem::take(&mut plan.accept);
     let source = Source::Manifests(Box::new(Manifests {
         imported,

@@ -1,4 +1,4 @@
-//! From the argument SCENARIO to a scenario: what the argument is, and what the command line changes in it.
+//! Resolves the SCENARIO argument to a file, built-in scenario or manifests, and applies command-line overrides.
 
 use std::fs::File;
 use std::io::Read;
@@ -22,16 +22,16 @@ use super::terminal::Terminal;
 /// The most warnings of an import that are printed before a verdict.
 const WARNINGS_MAX: usize = 5;
 
-/// What the argument SCENARIO stands for.
+/// The input that the SCENARIO argument refers to.
 #[derive(Debug)]
 pub(crate) enum Source {
-    /// A file.
+    /// A scenario file.
     File(PathBuf),
-    /// A scenario that comes with the program.
+    /// A built-in scenario.
     Shipped(&'static Shipped),
-    /// What standard input had: it can be read only once.
+    /// A scenario from standard input, buffered because it can be read only once.
     Stdin(Vec<u8>),
-    /// What came of Kubernetes manifests.
+    /// Kubernetes manifests and the scenario imported from them.
     Manifests(Box<Manifests>),
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct Manifests {
     pub(crate) imported: Imported,
 }
 
-/// The scenario with what the command line changes in it.
+/// Loads the scenario and applies the command-line overrides.
 pub(crate) fn load(plan: &Plan, terminal: &Terminal) -> Result<Scenario, Failure> {
     Source::of(plan, terminal)?.scenario(plan)
 }
@@ -77,8 +77,8 @@ fn reject_sources(plan: &Plan) -> Result<(), Failure> {
 }
 
 impl Source {
-    /// Finds out what the argument is. A path that is there wins over any name; what is neither is taken for a file, so
-    /// that reading it says what is wrong.
+    /// Resolves the SCENARIO argument. An existing path takes precedence over a scenario name. Anything else is treated
+    /// as a file, so that reading it reports the error.
     pub(crate) fn of(plan: &Plan, terminal: &Terminal) -> Result<Source, Failure> {
         if is_stdin(plan) {
             let bytes = stdin::read(terminal)?;
@@ -99,7 +99,7 @@ impl Source {
         Ok(named.unwrap_or_else(|| Source::File(path.clone())))
     }
 
-    /// The scenario that an import makes of manifests, told in a line.
+    /// Imports the manifests as a scenario, and prints warnings and a summary on stderr.
     fn manifests(plan: &Plan, stdin: &[u8], terminal: &Terminal) -> Result<Source, Failure> {
         let options = Options { to: plan.to.clone(), ..Options::default() };
         let with_hint = |failure: Failure| match (failure, plan.scenario.as_deref().and_then(hidden)) {
@@ -125,8 +125,8 @@ impl Source {
         Ok(Source::Manifests(Box::new(Manifests { files, options, imported })))
     }
 
-    /// The scenario of a name: `scenarios/NAME.toml` here, so that whoever edits that file runs what it says now, or else
-    /// the one that comes with the program.
+    /// Looks up a scenario by name. A local `scenarios/NAME.toml` takes precedence over the built-in scenario, so that
+    /// edits to that file take effect.
     pub(crate) fn named(name: &str) -> Option<Source> {
         let shipped = shipped::find(name);
         let name = shipped.map_or(name, |one| one.name);
@@ -143,7 +143,7 @@ impl Source {
         }
     }
 
-    /// Reads it, with the changes of this plan.
+    /// Parses the scenario and applies the command-line options in `plan`.
     pub(crate) fn scenario(&self, plan: &Plan) -> Result<Scenario, Failure> {
         if let Some(name) = &plan.strategy {
             catalogue::known_strategy(name)?;
@@ -174,7 +174,7 @@ impl Source {
         }
     }
 
-    /// The way out for whoever names what is not there, or a folder.
+    /// A `help:` line for a scenario path that is missing or is a directory. Empty otherwise.
     fn help(&self) -> String {
         let Source::File(path) = self else { return String::new() };
         if path.exists() && !path.is_dir() {
@@ -190,12 +190,12 @@ impl Source {
     }
 }
 
-/// The other name of a shipped scenario that a file or folder of its short name hides.
+/// If `path` is also the name of a built-in scenario, the `scenarios/NAME.toml` form that still selects that scenario.
 fn hidden(path: &Path) -> Option<String> {
     shipped::find(path.to_str()?).map(|one| format!("scenarios/{}.toml", one.name))
 }
 
-/// `--to` as a key of a scenario.
+/// Converts the value of `--to` into an override of `cluster.version.to`.
 fn target(to: &str) -> Result<String, Failure> {
     match import::version(to) {
         Some(version) => Ok(format!("cluster.version.to=\"{version}\"")),
@@ -212,7 +212,7 @@ fn names_manifests(plan: &Plan) -> bool {
     plan.sources.context.is_some() || !plan.more.is_empty() || paths(plan).any(is_manifests)
 }
 
-/// Whether a file is there and holds manifests, by its ending or else by how it begins.
+/// Whether `path` is a file of Kubernetes manifests, judged by its extension or else by its first 64 KiB.
 fn holds_manifests(path: &Path) -> bool {
     const BEGIN: u64 = 64 << 10;
     match path.extension().map(|ending| ending.to_string_lossy().to_lowercase()).as_deref() {
@@ -227,10 +227,10 @@ fn holds_manifests(path: &Path) -> bool {
     }
 }
 
-/// The scenario's file in the folder of a run or a proof, with all changes in it.
+/// Name of the copy of the scenario, with all overrides applied, in a result directory.
 pub(crate) const KEPT: &str = "scenario.toml";
 
-/// The words that name this plan in another command. Standard input is gone by then, but not what was kept of it.
+/// The arguments that select this scenario in another command. Standard input is replaced by its copy in `folder`.
 pub(crate) fn words(plan: &Plan, folder: &RunFolder) -> Vec<String> {
     if is_stdin(plan) {
         return vec![folder.path().join(KEPT).to_string_lossy().into_owned()];
@@ -250,7 +250,7 @@ fn input_words(plan: &Plan) -> Vec<String> {
     paths(plan).map(|path| path.to_string_lossy().into_owned()).chain(manifests::words(&plan.sources)).collect()
 }
 
-/// The words that named this plan in this command.
+/// Reconstructs the arguments that select the input and override its settings.
 pub(crate) fn given(plan: &Plan) -> Vec<String> {
     let mut words = input_words(plan);
     if let Some(to) = &plan.to {

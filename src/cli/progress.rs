@@ -1,6 +1,6 @@
-//! Progress on stderr for what lasts longer than a second.
+//! Progress indicators on stderr.
 //!
-//! A single run has no known end, so it shows how far the cluster's own clock has come.
+//! A single run has no known end, so its indicator shows the simulated time instead of a bar.
 
 use std::cell::OnceCell;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,18 +11,18 @@ use rollproof::report::figures::clock;
 
 use super::pace::Pace;
 
-/// What is shorter than this needs no bar.
+/// Delay before a run's spinner appears, and the interval at which a bar's elapsed time is refreshed.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Drawings a second.
+/// Redraws per second.
 const RATE: u8 = 8;
 
-/// Progress of many equal pieces of work, counted by any thread.
+/// A progress bar for a known number of items. Any thread can update it.
 pub(crate) struct Counted {
     bar: ProgressBar,
 }
 
 impl Counted {
-    /// Progress of `what`; never drawn unless `shown`.
+    /// Creates a bar labelled `what`, which is drawn only if `shown` is set.
     pub(crate) fn new(what: &'static str, shown: bool) -> Counted {
         let target = if shown { ProgressDrawTarget::stderr_with_hz(RATE) } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(None, target);
@@ -33,7 +33,7 @@ impl Counted {
         Counted { bar }
     }
 
-    /// So many of so many are done.
+    /// Reports that `done` out of `of` items are complete.
     pub(crate) fn set(&self, done: u64, of: u64) {
         self.bar.set_length(of);
         self.bar.set_position(done);
@@ -46,7 +46,7 @@ impl Drop for Counted {
     }
 }
 
-/// Progress of work in stages that say what they are; told by any thread.
+/// A progress bar for work in named stages, with an estimate of the remaining time. Any thread can update it.
 pub(crate) struct Told {
     /// Hidden until there is something to draw.
     bar: ProgressBar,
@@ -54,27 +54,27 @@ pub(crate) struct Told {
     course: Mutex<Course>,
 }
 
-/// Where the work is.
+/// The mutable state of a staged progress bar.
 #[derive(Default)]
 struct Course {
-    /// The stage, and how it is drawn.
+    /// The current stage's name and the template for its counters.
     stage: Option<(String, &'static str)>,
-    /// When it began, and when it was last looked at, after the start of the work.
+    /// When the stage began, as time since the bar was created. `looked` is the time of the last update.
     begun: Duration,
     looked: Duration,
     pace: Pace,
-    /// What is known already, whatever comes.
+    /// An early result to show below the bar, such as that the scenario is already refuted.
     known: Option<String>,
 }
 
 impl Told {
-    /// Never drawn unless `shown`.
+    /// Creates a bar that is drawn only if `shown` is set.
     pub(crate) fn new(shown: bool) -> Told {
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
         Told { bar, shown, course: Mutex::default() }
     }
 
-    /// So much of so much is done; 0: not known of how much.
+    /// Reports that `done` out of `of` items of stage `what` are complete. `of` is 0 if the total is unknown.
     pub(crate) fn set(&self, what: &str, done: u64, of: u64) {
         let (mut course, passed) = (self.course(), self.bar.elapsed());
         let figures = match (done, of) {
@@ -87,7 +87,7 @@ impl Told {
             return;
         }
         if is_new {
-            // What remains of another stage says nothing of this one.
+            // The previous stage's rate does not predict this one's.
             (course.begun, course.pace) = (passed, Pace::default());
             course.stage = Some((what.to_owned(), figures));
             if let Ok(style) = ProgressStyle::with_template(&format!("{what}{figures} ({{elapsed}} elapsed{{msg}}")) {
@@ -101,16 +101,16 @@ impl Told {
             state.set_len(of.max(done));
             state.set_pos(done);
         });
-        // Only this draws, so that nobody sees figures of two moments.
+        // Only this call redraws, so the counters and the estimate always come from the same update.
         self.bar.set_message(course.says(of));
         if self.shown && self.bar.is_hidden() {
             self.bar.set_draw_target(ProgressDrawTarget::stderr_with_hz(RATE));
-            // The clock goes on where a single run lasts long.
+            // Keep the elapsed time ticking during a long run.
             self.bar.enable_steady_tick(PATIENCE);
         }
     }
 
-    /// Says this from now on, unless something was said before.
+    /// Shows a message below the bar from now on, unless one is already shown.
     pub(crate) fn know(&self, what: impl FnOnce() -> String) {
         self.course().known.get_or_insert_with(what);
     }
@@ -121,8 +121,7 @@ impl Told {
 }
 
 impl Course {
-    /// What stands behind the time that has passed: how long the rest of the stage takes; on a line of its own, what is
-    /// known.
+    /// The text after the elapsed time: the estimated time left in the stage, then any early result on its own line.
     fn says(&self, of: u64) -> String {
         let left = self.pace.left(of).map(|left| format!(", ~{:#} left", HumanDuration(left)));
         let known = self.known.as_ref().map(|known| format!("\n  {known}"));
@@ -136,7 +135,7 @@ impl Drop for Told {
     }
 }
 
-/// Progress of one piece of work.
+/// A spinner that shows the simulated time of a single run.
 pub(crate) struct Progress {
     since: Instant,
     bar: OnceCell<ProgressBar>,
@@ -145,7 +144,7 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Progress of `what`; never drawn unless `shown`.
+    /// Creates a spinner labelled `what`, which is drawn only if `shown` is set.
     #[expect(
         clippy::disallowed_methods,
         reason = "the progress display needs the wall clock; no simulation result depends on it"
@@ -154,7 +153,7 @@ impl Progress {
         Progress { since: Instant::now(), bar: OnceCell::new(), what, shown }
     }
 
-    /// The work has come to this simulated time, in seconds.
+    /// Reports the current simulated time, in seconds.
     pub(crate) fn set(&self, seconds: f64) {
         if !self.shown || self.since.elapsed() < PATIENCE {
             return;

@@ -1,4 +1,4 @@
-//! `rollproof prove`: many runs for one answer, its report, its counterexample.
+//! `rollproof prove`: searches seeds and faults, and writes the report, proof certificate and any counterexample.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -34,18 +34,18 @@ use super::run::also;
 use super::stages::{Listening, Stages};
 use super::terminal::Terminal;
 
-/// The counterexample's file.
+/// Name of the counterexample's scenario file in the result directory.
 const COUNTEREXAMPLE: &str = "counterexample.toml";
 
-/// How often the clock is looked at, and whether somebody has interrupted.
+/// How often to check the time budget and the Ctrl-C flag.
 const WATCH: Duration = Duration::from_millis(20);
 
-/// Proves, writes the folder, prints the result.
+/// Runs the proof, writes its directory and prints the result.
 pub(crate) fn prove(args: &Args, asked: &Prove, terminal: &mut Terminal) -> Result<Exit, Failure> {
     prove_with(args, asked, None, terminal)
 }
 
-/// The same, where other processes have found something already.
+/// Runs the proof, continuing from the merged shards in `joined`, if any.
 pub(crate) fn prove_with(
     args: &Args,
     asked: &Prove,
@@ -83,7 +83,7 @@ pub(crate) fn prove_with(
     if let Some(mtbf) = asked.mtbf {
         proof.risks.assume(FailureRate::MtbfS(mtbf.as_secs_f64()));
     }
-    // With a fault, what helps depends on which; without one, it is the plan's own matter.
+    // Suggest fixes only for a counterexample without faults. Otherwise the fix depends on the fault.
     if let Some(found) = proof.counterexample.as_ref().filter(|found| found.faults == 0) {
         let tally = &proof.stages[0].tally;
         let of_one = tally.events / tally.runs.max(1);
@@ -106,7 +106,7 @@ pub(crate) fn prove_with(
     Ok(judged.exit)
 }
 
-/// Writes the folder; the words that replay the counterexample in it.
+/// Writes the result directory, and returns the command that replays its counterexample.
 fn written(
     folder: &RunFolder,
     (plan, ask): (&Scenario, &Ask),
@@ -160,7 +160,7 @@ fn manner(asked: &Prove) -> Manner {
     }
 }
 
-/// Everything that the answer depends on, on one line.
+/// Everything that the proof's result depends on, as one line of JSON.
 fn question(plan: &Scenario, ask: &Ask, manner: Manner) -> String {
     let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
     json!({
@@ -173,7 +173,7 @@ fn question(plan: &Scenario, ask: &Ask, manner: Manner) -> String {
     .to_string()
 }
 
-/// Sets its flag when it goes, by a panic, too.
+/// Sets a flag when dropped, including during a panic.
 struct Sets<'f>(&'f AtomicBool);
 
 impl Drop for Sets<'_> {
@@ -205,7 +205,7 @@ fn search(
     let jobs = asked.jobs.unwrap_or_default() as usize;
     let (stop, done) = (AtomicBool::new(false), AtomicBool::new(false));
     std::thread::scope(|scope| {
-        // Runs look at one flag: it is set by Ctrl-C and by the clock.
+        // Runs poll a single stop flag, which this thread sets on Ctrl-C or when the time budget expires.
         scope.spawn(|| {
             while !done.load(Ordering::Relaxed) {
                 stop.fetch_or(interrupt.happened() || over(), Ordering::Relaxed);
@@ -223,7 +223,7 @@ fn search(
     })
 }
 
-/// Why runs came to no result. Only a proof keeps what it has finished.
+/// Converts the error of a multi-run search into a command failure.
 pub(crate) fn failure(failed: Failed) -> Failure {
     match failed {
         Failed::Broken { why, never_healthy: true, .. } => {
@@ -244,14 +244,14 @@ pub(crate) fn failure(failed: Failed) -> Failure {
     }
 }
 
-/// The words that replay the counterexample; none where there is none.
+/// The command that replays the counterexample. Empty if there is none.
 fn reproduce(folder: &RunFolder, proof: &Proof) -> Vec<String> {
     let Some(found) = &proof.counterexample else { return Vec::new() };
     let file: &Path = &folder.path().join(COUNTEREXAMPLE);
     ["rollproof", "run", &file.to_string_lossy(), "--seed", &found.seed.to_string()].map(str::to_owned).to_vec()
 }
 
-/// The words that make this proof again, of those that name its plan.
+/// The command that repeats this proof. `plan` holds the arguments that select the scenario.
 fn again(plan: &[String], asked: &Prove) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "prove".to_owned()];
     words.extend_from_slice(plan);
@@ -272,7 +272,7 @@ fn again(plan: &[String], asked: &Prove) -> Vec<String> {
     words
 }
 
-/// Writes the files; `result.json` last, so that it is there only if all the others are.
+/// Writes the counterexample, report and charts. `result.json` comes last, so that it exists only if all others do.
 fn keep(folder: &RunFolder, proof: &Proof, style: &Style) -> Result<(), Failure> {
     if let Some(found) = &proof.counterexample {
         folder.write(COUNTEREXAMPLE, found.scenario.as_bytes())?;

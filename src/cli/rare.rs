@@ -1,4 +1,4 @@
-//! `rollproof rare`: the probability of something that plain runs hardly ever show.
+//! `rollproof rare`: estimates the probability of a failure that is too rare for plain random sampling.
 
 use rollproof::prove::rare::{Distance, NoDistance, RareAsk, estimate, has_rates};
 use rollproof::prove::{NoJournal, Work};
@@ -12,7 +12,7 @@ use super::progress::Told;
 use super::prove::failure;
 use super::terminal::Terminal;
 
-/// Estimates, and prints the result.
+/// Estimates the probability of the requested failure and prints the result.
 pub(crate) fn rare(args: &Args, asked: &Rare, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let plan = load(&asked.plan, terminal)?;
     if !plan.warnings.is_empty() {

@@ -1,4 +1,4 @@
-//! `rollproof run`: one seed of a scenario, its report, its folder.
+//! `rollproof run`: simulates a scenario with one seed, and writes the report and result directory.
 
 use rollproof::prove::review;
 use rollproof::report::figures::clock;
@@ -20,10 +20,10 @@ use super::plan::{self, load};
 use super::progress::Progress;
 use super::terminal::Terminal;
 
-/// Of a run with more pods no history is kept, unless a file is asked for: at some 2 KB a pod it would take gigabytes.
+/// Above this many pods, tracing is off unless `--write` is given. At about 2 KB per pod, a trace would take gigabytes.
 const PODS_WITH_HISTORY: u64 = 500_000;
 
-/// Runs the seed, writes the run's folder, prints the result.
+/// Simulates one seed, writes the result directory and prints the result.
 pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let plan = load(&run.plan, terminal)?;
     if !plan.warnings.is_empty() {
@@ -65,7 +65,7 @@ pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exi
     Ok(finished.outcome.verdict.into())
 }
 
-/// Writes the run's folder and all that was asked for; gives the words that make the run again.
+/// Writes the result directory, including the `--write` formats, and returns the command that repeats the run.
 fn written(run: &Run, plan: &Scenario, finished: &sim::Finished, terminal: &Terminal) -> Result<Vec<String>, Failure> {
     let folder = RunFolder::prepare(&run.out, &plan.name, &plan.hash, run.seed)?;
     let words = plan::words(&run.plan, &folder);
@@ -78,7 +78,7 @@ fn written(run: &Run, plan: &Scenario, finished: &sim::Finished, terminal: &Term
     Ok(command)
 }
 
-/// A cluster that was never healthy is the scenario's fault, a broken invariant is ours.
+/// Converts a simulation error. A cluster that never became healthy is an input error; a failed self-check is a bug.
 pub(crate) fn failure(error: &sim::InternalError, seed: u64) -> Failure {
     match error {
         sim::InternalError::NeverHealthy(_) => {
@@ -95,11 +95,11 @@ pub(crate) fn failure(error: &sim::InternalError, seed: u64) -> Failure {
     }
 }
 
-/// Writes the files of the run; `result.json` last, so that it is there only if all the others are.
+/// Writes the scenario, report and timeline. `result.json` comes last, so that it exists only if all others do.
 fn keep(folder: &RunFolder, finished: &sim::Finished, document: &str) -> Result<(), Failure> {
     folder.write(plan::KEPT, document.as_bytes())?;
     let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());
-    // All changes are in the scenario beside it, wherever the folder is carried.
+    // The report's command refers to the saved scenario, so it still works if the directory is moved.
     let beside = command(&[plan::KEPT.to_owned()], outcome.seed);
     let page = text::render_for(outcome, trace, &Style { color: false, command: beside }, Read::File);
     folder.write("report.txt", page.as_bytes())?;
@@ -112,7 +112,7 @@ fn keep(folder: &RunFolder, finished: &sim::Finished, document: &str) -> Result<
     folder.write("result.json", json::render(outcome).as_bytes())
 }
 
-/// Writes the files that were asked for beside.
+/// Writes the report formats requested with `--write`.
 pub(crate) fn also(
     folder: &RunFolder,
     asked: &[&'static Format],
@@ -127,7 +127,7 @@ pub(crate) fn also(
     Ok(())
 }
 
-/// The words that make this run again, of those that name its plan.
+/// The command that repeats this run. `plan` holds the arguments that select the scenario.
 fn command(plan: &[String], seed: u64) -> Vec<String> {
     let (start, seed) = (["rollproof", "run"].map(str::to_owned), ["--seed".to_owned(), seed.to_string()]);
     [&start, plan, &seed].concat()
@@ -145,7 +145,7 @@ mod tests {
     use rollproof::sim::Outcome;
     use rollproof::sim::outcome::*;
 
-    /// The outcome of a run of three masters, under another name, as if its horizon had come.
+    /// The outcome of a default cluster's upgrade, renamed and marked as having reached the simulated time limit.
     fn outcome() -> Outcome {
         let plan = Scenario::builder("plan").version("1.14.10", "1.15.7").strategy("kops-1.15").build();
         let mut outcome = plan.expect("it is valid").run(7).expect("it runs");
@@ -191,7 +191,7 @@ mod tests {
         };
         let start = ["rollproof", "run", "my plan.toml", "--set", "app.web.replicas=3", "--strategy", "kops"];
         assert_eq!(plan("my plan.toml"), [&start[..], &["--seed", "7"]].concat());
-        // What was kept of standard input has the changes in it.
+        // The saved copy of standard input already includes the overrides.
         assert_eq!(plan("-")[2..], ["out/x/scenario.toml", "--seed", "7"]);
     }
 }

@@ -1,5 +1,5 @@
-//! Scenarios by name, for `list` and `show`: those that come with the program, and those of the folder `scenarios` here.
-//! Where both have a name, the file here has it, as for `run`.
+//! Scenario entries for `list` and `show`: built-in scenarios and those in `./scenarios`. As for `run`, a local file
+//! takes precedence over a built-in scenario of the same name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -11,7 +11,7 @@ use rollproof::scenario::shipped;
 use super::catalogue::{Thing, lines};
 use super::plan::Source;
 
-/// One line for each scenario that lies in no folder, and one for each folder.
+/// One entry for each top-level scenario, and one for each subdirectory of scenarios.
 pub(super) fn shelf(columns: usize) -> Vec<Thing> {
     let mut folders: BTreeMap<String, Vec<Thing>> = BTreeMap::new();
     for name in names() {
@@ -30,7 +30,7 @@ pub(super) fn shelf(columns: usize) -> Vec<Thing> {
     things
 }
 
-/// All names, in order.
+/// The names of all built-in and local scenarios.
 fn names() -> BTreeSet<String> {
     let mut names: BTreeSet<String> = shipped::ALL.iter().map(|one| one.name.to_owned()).collect();
     for entry in entries(Path::new("scenarios")) {
@@ -43,23 +43,23 @@ fn names() -> BTreeSet<String> {
     names
 }
 
-/// What lies in a folder; nothing where there is none.
+/// The file names in a directory. Empty if it cannot be read.
 fn entries(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
 }
 
-/// The name of a scenario's file.
+/// The scenario name for a file name, or `None` if it does not end in `.toml`.
 fn file(entry: &str) -> Option<String> {
     entry.strip_suffix(".toml").map(str::to_owned)
 }
 
-/// The scenario of this name, with what it says of itself; none where the file of this name is no scenario.
+/// The summary and manual of the named scenario, or `None` if there is no such scenario.
 pub(super) fn find(name: &str, columns: usize) -> Option<Thing> {
     let (text, head, way) = match Source::named(name)? {
         Source::File(path) => (fs::read_to_string(&path).ok()?, path.to_string_lossy().into_owned(), String::new()),
         Source::Shipped(one) => {
-            // Each on a line of its own, to be copied.
+            // Put each command on its own line, so that it is easy to copy.
             let name = one.name;
             let way = format!("\nRun it:        rollproof run {name}\nSave a copy:   rollproof init --from {name}\n");
             (one.text.to_owned(), name.to_owned(), way)
@@ -67,14 +67,13 @@ pub(super) fn find(name: &str, columns: usize) -> Option<Thing> {
         Source::Stdin(_) | Source::Manifests(_) => return None,
     };
     let about = escaped(&shipped::about(&text)?).into_owned();
-    // A file without a comment still has its question.
+    // Fall back to the summary if the file has no leading comment.
     let said = Some(opening(&text, columns)).filter(|said| !said.is_empty()).unwrap_or_else(|| format!("{about}\n"));
     let manual = format!("{}\n\n{said}{way}", escaped(&head));
     Some(Thing { name: escaped(name).into_owned(), about, manual })
 }
 
-/// The comment that a scenario begins with, in lines of a terminal: paragraphs, and points that begin with a dash. What
-/// is expected stands on a line of its own, below the question.
+/// Wraps a scenario file's leading comment to `columns`. Paragraphs, list items and `Expected:` each start a new line.
 fn opening(text: &str, columns: usize) -> String {
     let mut parts: Vec<String> = Vec::new();
     for line in text.lines().take_while(|line| line.starts_with('#')) {

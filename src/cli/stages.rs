@@ -1,4 +1,4 @@
-//! The stages of a proof as people read them who wait for it, and whether the plan is refuted already.
+//! Progress reporting for a proof: the total of each stage, and an early notice that the scenario is refuted.
 
 use rollproof::prove::tally::{Tally, Witness};
 use rollproof::prove::{Ask, Journal, Violations, progress};
@@ -7,14 +7,15 @@ use rollproof::statistics::sequential::{Count, RateTest};
 
 use super::progress::Told;
 
-/// The stages of one proof.
+/// Computes the progress totals for the stages of a proof.
 pub(crate) struct Stages {
-    /// So many seeds decide a stage in which none fails; 0 where failing ones are counted, too, and nobody knows.
+    /// The number of seeds that decide a sampling stage if none fails. 0 (unknown) with `--faults-per-hour`, which also
+    /// counts failing runs.
     enough: u64,
 }
 
 impl Stages {
-    /// Of a proof that asks this.
+    /// Finds by binary search how many passing runs the sequential test needs for the requested bound and confidence.
     pub(crate) fn of(ask: &Ask) -> Stages {
         if ask.faults_per_hour.is_some() {
             return Stages { enough: 0 };
@@ -31,18 +32,18 @@ impl Stages {
         Stages { enough: high }
     }
 
-    /// A stage's name with what is counted, how much of it is done, and of how much.
+    /// Adjusts a progress update, replacing a sampling stage's total with the number of runs expected to decide it.
     pub(crate) fn say<'w>(&self, name: &'w str, done: u64, of: u64) -> (&'w str, u64, u64) {
         match (progress::is_sampling(name), self.enough) {
             (false, _) => (name, done, of),
             (true, 0) => (name, done, 0),
-            // The last batch has some more, which nobody counts.
+            // The last batch may overshoot the total.
             (true, enough) => (name, done.min(enough), enough),
         }
     }
 }
 
-/// A journal that tells who waits as soon as something refutes the plan.
+/// Wraps a journal, and shows a notice below the progress bar as soon as a batch refutes the scenario.
 pub(crate) struct Listening<'a> {
     pub(crate) journal: &'a mut dyn Journal,
     pub(crate) told: &'a Told,
@@ -78,7 +79,7 @@ impl Journal for Listening<'_> {
     }
 }
 
-/// What refutes the plan, in a few words.
+/// A one-line notice that names the violated invariant and the injected faults.
 fn refuted(by: &Witness) -> String {
     let kind = |keys: &Vec<(String, String)>| {
         let kind = keys.iter().find(|(key, _)| key == "kind");

@@ -1,4 +1,4 @@
-//! Standard input, read to its end unless somebody interrupts that.
+//! Reads standard input in a way that Ctrl-C can interrupt.
 
 use std::io::{self, IsTerminal, Read};
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -10,24 +10,24 @@ use rollproof::import::{self, is_manifests, names_a_kind};
 use super::exit::Failure;
 use super::terminal::Terminal;
 
-/// How often it is asked whether somebody wants an end.
+/// How often to check for Ctrl-C while waiting for input.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// All that standard input has; of too much only so many bytes that one can tell. Manifests of a large cluster have many
-/// times the size of a scenario.
+/// Reads standard input to its end, or to one byte past the size limit so that the caller can detect oversized input.
+/// Manifests have a higher limit than scenarios.
 pub(crate) fn read(terminal: &Terminal) -> Result<Vec<u8>, Failure> {
     if io::stdin().is_terminal() {
         terminal.note("reading the scenario from standard input; press Ctrl-D to finish");
     }
     let (sender, receiver) = channel();
-    // In a thread of its own, because a signal does not end a read.
+    // Read in a separate thread, because a signal does not interrupt a blocking read.
     std::thread::spawn(move || {
         let (mut bytes, mut stdin) = (Vec::new(), io::stdin().lock());
         let read = stdin.by_ref().take(MAX_BYTES + 1).read_to_end(&mut bytes).and_then(|read| {
             let more = read as u64 > MAX_BYTES && is_manifests(&bytes) && names_a_kind(&bytes);
             if more { stdin.take(import::MAX_BYTES - MAX_BYTES).read_to_end(&mut bytes) } else { Ok(read) }
         });
-        // Nobody listens any more after an interrupt.
+        // The receiver is gone after Ctrl-C.
         let _ = sender.send(read.map(|_| bytes));
     });
     loop {

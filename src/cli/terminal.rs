@@ -1,5 +1,4 @@
-//! stdout for results, stderr for everything else, and whether somebody there wants an end. A reader that goes away is
-//! no error.
+//! Terminal output: results go to stdout, and everything else to stderr. A closed pipe is not an error.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -12,7 +11,7 @@ use super::args::When;
 use super::exit::Failure;
 use super::interrupt::Interrupt;
 
-/// Both streams.
+/// The process's stdout and stderr, its output settings and its Ctrl-C flag.
 pub(crate) struct Terminal {
     results: Results<io::Stdout>,
     color: bool,
@@ -21,70 +20,70 @@ pub(crate) struct Terminal {
 }
 
 impl Terminal {
-    /// The process's own streams, and its SIGINT.
+    /// Sets up the standard streams and installs the Ctrl-C handler.
     pub(crate) fn new(color: When, quiet: bool) -> Terminal {
         let stdout = io::stdout();
         let color = match color {
             When::Always => true,
             When::Never => false,
-            // Obeys NO_COLOR, CLICOLOR, CLICOLOR_FORCE and TERM, then asks whether it is a terminal.
+            // Respects NO_COLOR, CLICOLOR, CLICOLOR_FORCE and TERM, then checks whether stdout is a terminal.
             When::Auto => AutoStream::choice(&stdout) != ColorChoice::Never,
         };
         Terminal { results: Results { out: stdout, closed: false }, color, quiet, interrupt: Interrupt::listen() }
     }
 
-    /// Whether somebody wants the work to end.
+    /// The flag that Ctrl-C sets.
     pub(crate) const fn interrupt(&self) -> &Interrupt {
         &self.interrupt
     }
 
-    /// Whether results are coloured.
+    /// Whether stdout uses color.
     pub(crate) const fn color(&self) -> bool {
         self.color
     }
 
-    /// Whether progress may be drawn.
+    /// Whether to draw progress indicators: stderr is a terminal and `--quiet` is off.
     pub(crate) fn shows_progress(&self) -> bool {
         !self.quiet && io::stderr().is_terminal()
     }
 
-    /// Columns of the window in which results are read; `None` where a file or a program takes them.
+    /// The terminal's width, or `None` if stdout is not a terminal.
     pub(crate) fn columns(&self) -> Option<usize> {
         io::stdout().is_terminal().then(columns_of_help)
     }
 
-    /// How a page looks there; 80 columns wide where a file or a program takes it.
+    /// The color and width for text output. The width is 80 if stdout is not a terminal.
     pub(crate) fn look(&self) -> Look {
         Look { color: self.color, columns: self.columns().unwrap_or(80) }
     }
 
-    /// Where a result is read, for pages that follow the window.
+    /// The destination for reports that adapt to the terminal's width.
     pub(crate) fn read(&self) -> Read {
         Read::Window(self.look().columns)
     }
 
-    /// Prints a page, or only its verdict, if asked to be quiet.
+    /// Prints a text report, or only its verdict with `--quiet`.
     pub(crate) fn print_page(&mut self, page: &str) -> Result<(), Failure> {
         self.print(if self.quiet { verdict(page) } else { page })
     }
 
-    /// Prints a sentence, which goes on further in where the window ends.
+    /// Prints a line, wrapped to the terminal's width with indented continuation lines.
     pub(crate) fn print_line(&mut self, line: &str) -> Result<(), Failure> {
         let lines = broken(line, self.look().columns);
         self.print(&(lines.join("\n") + "\n"))
     }
 
-    /// Prints a result.
+    /// Writes text to stdout.
     pub(crate) fn print(&mut self, text: &str) -> Result<(), Failure> {
         self.results.print(text).map_err(|error| Failure::output("<stdout>", &error))
     }
 
-    /// Says something on stderr. If nobody hears it, so be it.
+    /// Prints a line on stderr, ignoring write errors.
     pub(crate) fn say(&self, text: &str) {
         let _ = writeln!(io::stderr().lock(), "{text}");
     }
 
-    /// [`Terminal::say`], unless asked to be quiet.
+    /// Like [`Terminal::say`], but prints nothing with `--quiet`.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
             self.say(text);
@@ -92,14 +91,14 @@ impl Terminal {
     }
 }
 
-/// The first line of a page, with the lines in which it goes on: those are indented by four.
+/// The verdict of a text report: its first line and any continuation lines, which are indented by four spaces.
 fn verdict(page: &str) -> &str {
     let lines = page.split_inclusive('\n').enumerate();
     let own = lines.take_while(|(index, line)| *index == 0 || line.starts_with("    "));
     &page[..own.map(|(_, line)| line.len()).sum()]
 }
 
-/// The columns in which clap prints a help: it asks the window, which the standard library cannot.
+/// Measures the terminal's width by having clap wrap a help text, because the standard library cannot query it.
 fn columns_of_help() -> usize {
     let words = "a ".repeat(500);
     let help =
@@ -107,7 +106,7 @@ fn columns_of_help() -> usize {
     help.lines().map(str::len).max().unwrap_or_default()
 }
 
-/// A writer that takes a closed pipe for the end of interest.
+/// A writer that discards further output once its pipe is closed.
 struct Results<W> {
     out: W,
     closed: bool,
@@ -132,7 +131,7 @@ impl<W: Write> Results<W> {
 mod tests {
     use super::*;
 
-    /// Fails with this kind after so many bytes.
+    /// A writer that accepts the given number of bytes, then fails with the given error kind.
     struct Failing(usize, io::ErrorKind);
 
     impl Write for Failing {

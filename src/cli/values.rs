@@ -1,4 +1,4 @@
-//! How the values of options are read, and what is said of those that cannot be.
+//! Value parsers for command-line options.
 
 use std::convert::Infallible;
 
@@ -12,20 +12,20 @@ use rollproof::report::formats::{self, Format};
 
 use super::aliases::{self, Scope};
 
-/// More parts than any proof has batches to spread.
+/// The highest shard count. No proof has this many batches to distribute.
 const PARTS_MAX: u32 = 10_000;
 
-/// A form of runs by its name.
+/// Parses a report format for `run --write`.
 pub(super) fn format(name: &str) -> Result<&'static Format, String> {
     format_among(name, |_| true)
 }
 
-/// A form of proofs by its name.
+/// Parses a report format for `prove --write`.
 pub(super) fn proof_format(name: &str) -> Result<&'static Format, String> {
     format_among(name, |format| format.of_proofs)
 }
 
-/// A report format of comparisons by its name.
+/// Parses a report format for `compare --write`.
 pub(super) fn comparison_format(name: &str) -> Result<&'static ComparisonFormat, String> {
     let names: Vec<&str> = compare_formats::CATALOG.iter().map(|format| format.name).collect();
     compare_formats::find(name).ok_or_else(|| format!("valid formats for this command: {}", names.join(", ")))
@@ -48,7 +48,7 @@ pub(super) fn jobs() -> RangedI64ValueParser<u32> {
     clap::value_parser!(u32).range(1..=4096)
 }
 
-/// A share, above 0 and below 1.
+/// Parses a fraction greater than 0 and less than 1.
 pub(super) fn share(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(share) if share > 0.0 && share < 1.0 => Ok(share),
@@ -56,7 +56,7 @@ pub(super) fn share(text: &str) -> Result<f64, String> {
     }
 }
 
-/// Faults an hour.
+/// Parses a rate in faults per hour.
 pub(super) fn per_hour(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate > 0.0 && rate <= RATE_MAX => Ok(rate),
@@ -66,13 +66,13 @@ pub(super) fn per_hour(text: &str) -> Result<f64, String> {
     }
 }
 
-/// A mean time between failures.
+/// Parses a mean time between failures of at least one second.
 pub(super) fn mtbf(text: &str) -> Result<Span, String> {
     let mtbf = rollproof::config::quantity::span(text)?;
     (mtbf >= Span::secs(1)).then_some(mtbf).ok_or_else(|| "expected a duration of at least 1s, such as 90d".to_owned())
 }
 
-/// A factor that leaves somebody who asks.
+/// Parses the `--load` multiplier. The lower limit keeps it from removing all traffic.
 pub(super) fn times(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(times) if (0.001..=1000.0).contains(&times) => Ok(times),
@@ -80,7 +80,7 @@ pub(super) fn times(text: &str) -> Result<f64, String> {
     }
 }
 
-/// A part such as `2/4`.
+/// Parses a shard such as `2/4`.
 pub(super) fn part(text: &str) -> Result<Part, String> {
     let numbers = text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
     match numbers {

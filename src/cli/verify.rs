@@ -1,4 +1,4 @@
-//! `rollproof verify`: whether a certificate still holds.
+//! `rollproof verify`: checks a proof certificate by repeating its runs.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -17,7 +17,7 @@ use super::prove::failure;
 use super::stages::Stages;
 use super::terminal::Terminal;
 
-/// Runs batches again, and says whether all agrees.
+/// Repeats all or some of the certificate's batches, and reports whether the results match.
 pub(crate) fn verify(args: &Args, asked: &Verify, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let name = asked.certificate.to_string_lossy().into_owned();
     let unusable = |why: String| {
@@ -39,7 +39,7 @@ pub(crate) fn verify(args: &Args, asked: &Verify, terminal: &mut Terminal) -> Re
         let (what, done, of) = stages.say(what, done, of);
         progress.set(what, done, of);
     };
-    // The time was over where it was over then, so that a proof that was cut short can be checked, too.
+    // Let the time budget expire at the same check as in the original proof, so that a truncated proof is verifiable.
     let looks = AtomicU64::new(0);
     let over = || certificate.was_over(looks.fetch_add(1, Ordering::Relaxed));
     let mut verifier = Verifier::new(&certificate, asked.every as usize).with_risks(&risks);
@@ -59,7 +59,7 @@ pub(crate) fn verify(args: &Args, asked: &Verify, terminal: &mut Terminal) -> Re
         (Some(batch), _) => {
             Some(format!("running batch {batch} again gives a different result than the certificate records"))
         }
-        // What was run again agrees, so it is a batch that was not which holds a run that nobody can repeat.
+        // The repeated batches match, so the run that cannot be reproduced is in a skipped batch.
         (None, Err(Failed::Broken { why, .. })) if asked.every > 1 => {
             Some(format!("a run recorded in the certificate cannot be reproduced: {why}"))
         }
@@ -72,7 +72,7 @@ pub(crate) fn verify(args: &Args, asked: &Verify, terminal: &mut Terminal) -> Re
     told(args, terminal, &certificate, &plan.name, &how, (batches, runs), wrong.as_deref())
 }
 
-/// Says whether this model gives the same answer as the older one that the certificate is of.
+/// Reports whether the current model reaches the same result as a certificate from an older model version.
 fn anew(args: &Args, terminal: &mut Terminal, certificate: &Certificate, proof: &Proof) -> Result<Exit, Failure> {
     let runs = proof.stages.iter().map(|stage| stage.tally.runs).sum();
     let (theirs, own) = (&certificate.model_version, &proof.model_version);
@@ -85,7 +85,7 @@ fn anew(args: &Args, terminal: &mut Terminal, certificate: &Certificate, proof: 
     told(args, terminal, certificate, &proof.scenario.name, &how, again, certificate.correction(proof).as_deref())
 }
 
-/// Prints whether it holds, with how that was found out, and how many batches and runs that took; `wrong` says why not.
+/// Prints whether the certificate holds. `how` describes what was repeated, and `wrong` is the mismatch, if any.
 fn told(
     args: &Args,
     terminal: &mut Terminal,

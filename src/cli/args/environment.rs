@@ -197,8 +197,8 @@ mod tests {
         for command in root.get_subcommands().chain([&root]) {
             for arg in command.get_arguments() {
                 let Some(long) = arg.get_long().filter(|long| options.contains(long)) else { continue };
-                // This one fails on any assumed value, so the variable for verdicts must not turn it on.
-                // And a comparison has other formats than a run.
+                // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare
+                // --write` takes different formats from `run --write`.
                 if [("import", "strict"), ("compare", "write")].contains(&(command.get_name(), long)) {
                     continue;
                 }
