@@ -29,7 +29,7 @@ pub enum Severity {
 }
 
 impl Severity {
-    /// The severities of the findings that can be accepted by id.
+    /// The severities of the findings that `accept` can name.
     const ACCEPTABLE: [Severity; 3] = [Severity::Blocks, Severity::Outage, Severity::Errors];
 
     /// The name in JSON, which is also the first part of a finding's id.
@@ -50,7 +50,7 @@ impl Severity {
     }
 }
 
-/// The accepted findings.
+/// The workload and severity of each accepted finding.
 pub(super) type Accepted = BTreeSet<(AppId, Severity)>;
 
 /// Reads the ids of findings in `accept`. A subject is `NAMESPACE/NAME` or the name of a workload in the scenario.
@@ -91,7 +91,7 @@ pub(super) fn read(
     accepted
 }
 
-/// Removes the blockers whose findings are accepted.
+/// Removes the drain blockers, such as PodDisruptionBudgets, of workloads whose `blocks` finding is accepted.
 pub(super) fn apply(accepted: &Accepted, spec: &mut Spec, layout: &mut Layout) {
     let blockers = accepted.iter().filter(|(_, severity)| *severity == Severity::Blocks);
     let blockers: BTreeSet<AppId> = blockers.map(|(app, _)| *app).collect();

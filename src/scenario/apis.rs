@@ -1,4 +1,4 @@
-//! `app.NAME.uses_apis`: API versions that an app's processes read, and what an upgrade that removes them means.
+//! `app.NAME.uses_apis`: deprecated API versions that a workload calls, and warnings if the upgrade removes them.
 
 use super::app::ReadApp;
 use super::lower::Lower;
@@ -6,7 +6,7 @@ use crate::base::Version;
 use crate::config::{Diagnostics, Item, Problem, code, nearest};
 use crate::world::behaviour::removed_apis::{REMOVED_APIS, RemovedApi, removed_api};
 
-/// Reads the list. A version that was never removed cannot matter, so it is a mistake.
+/// Reads `uses_apis`. An API version that Kubernetes never removed cannot affect an upgrade, so it is an error.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<&'static RemovedApi> {
     let mut uses = Vec::new();
     for item in item.items() {
@@ -34,7 +34,7 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<&'static Remov
     uses
 }
 
-/// Says which apps will not start any more once the control plane is at the version after.
+/// Warns if a workload uses an API version that the target Kubernetes version no longer serves.
 pub(super) fn warn(app: &ReadApp<'_>, (from, to): (Version, Version), problems: &Diagnostics) {
     for api in &app.spec.uses_apis {
         let (before, after) = (!from.at_least(1, api.minor), to.at_least(1, api.minor));

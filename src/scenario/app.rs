@@ -20,16 +20,16 @@ use crate::world::spec::{
     WorkloadKind,
 };
 
-/// The word that says that an app has no probe, or no budget.
+/// The value that disables an optional feature of a workload, such as a probe or PodDisruptionBudget.
 const NONE: &str = "none";
 
-/// Value of the class system-cluster-critical. Source: kubernetes `pkg/apis/scheduling/types.go`.
+/// Value of the system-cluster-critical PriorityClass. Source: kubernetes `pkg/apis/scheduling/types.go`.
 const CLUSTER_CRITICAL: u32 = 2_000_000_000;
 
-/// An app, read; its traffic is read when all apps are known.
+/// A parsed `[app.NAME]` table. Its `traffic` is parsed later, once all workloads are known.
 pub(super) struct ReadApp<'a> {
     pub(super) spec: AppSpec,
-    /// Its table's header, without brackets.
+    /// The TOML table header without brackets, such as `app.web`.
     pub(super) header: String,
     pub(super) traffic: Item<'a>,
     pub(super) pdb: Option<Demand>,
@@ -37,20 +37,20 @@ pub(super) struct ReadApp<'a> {
     pub(super) pods: PodKeys,
     pub(super) role: Option<super::Role>,
     pub(super) object: super::ObjectName,
-    /// Where the app stands.
+    /// The location of the workload's name in the scenario file.
     pub(super) place: Place,
-    /// The app that serves the metrics of its autoscaler, and where it is named.
+    /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
     metrics: Option<(String, Place)>,
 }
 
 impl ReadApp<'_> {
-    /// Where this key stands, or else the app.
+    /// The location of `key`, or of the workload itself if the key is not set.
     pub(super) fn place_of(&self, key: &str) -> Place {
         self.fields.given(key).unwrap_or(self.place)
     }
 }
 
-/// Reads all apps.
+/// Reads all `[app.NAME]` tables.
 pub(super) fn read<'a>(
     lower: &mut Lower<'_>,
     item: &Item<'a>,
@@ -73,7 +73,7 @@ pub(super) fn read<'a>(
     apps
 }
 
-/// Autoscalers name the app that serves their metrics.
+/// Resolves each HPA's `metrics` key to a workload, and reports unknown names.
 fn metrics(lower: &Lower<'_>, apps: &mut [ReadApp<'_>]) {
     let names: Vec<String> = apps.iter().map(|app| app.spec.name.clone()).collect();
     for app in apps {
@@ -87,7 +87,7 @@ fn metrics(lower: &Lower<'_>, apps: &mut [ReadApp<'_>]) {
     }
 }
 
-/// `hpa`, and the name of the app that serves its metrics.
+/// Reads `hpa`. Also returns the unresolved name of the workload that serves its metrics.
 fn hpa_of(
     lower: &mut Lower<'_>,
     header: &str,
@@ -110,7 +110,7 @@ fn hpa_of(
         let message = format!("`{header}.hpa`: `min` ({min}) must not be greater than `max` ({max})");
         lower.problems.report(Problem::error(code::VALUE, message, item.place()));
     }
-    // Requests a second that use the wanted share of the pod's CPU.
+    // The requests per second at which a pod reaches the target CPU utilization.
     let by_cpu = u128::from(cpu) * u128::from(values.ratio("target_cpu").ppm()) * 1_000_000
         / u128::from(values.span("cpu_time").as_nanos().max(1));
     let by_cpu = Rate::from_micros(u64::try_from(by_cpu).unwrap_or(u64::MAX));
@@ -174,7 +174,8 @@ fn one<'a>(
     ReadApp { spec, header, traffic, pdb, fields, pods, role, object, place: key.place, metrics }
 }
 
-/// Requests end with the first container that stops. A plain sidecar is stopped together with the app, by its own hook.
+/// Reads `sidecar`. Requests fail once either container stops, so if a regular (non-native) sidecar stops first, its
+/// preStop hook and SIGTERM handling replace the workload's.
 fn stand_beside(app: &mut AppSpec, lower: &mut Lower<'_>, header: &str, item: &Item<'_>) {
     let fields = Fields::within(&SIDECAR, item);
     lower.page.table(&format!("[{header}.sidecar]"), &fields.lines());
@@ -186,7 +187,7 @@ fn stand_beside(app: &mut AppSpec, lower: &mut Lower<'_>, header: &str, item: &I
     }
 }
 
-/// The pools that an app names, in the scenario's order: equal ones are equal however they were written.
+/// Resolves the node pools in a workload's `pool` key, sorted so that their written order does not matter.
 fn pools_of(lower: &Lower<'_>, fields: &Fields, item: &Item<'_>, pools: &[ReadPool]) -> Vec<PoolId> {
     let Some(values) = fields.optional("pool").filter(|values| values.given("pool").is_some()) else {
         return Vec::new();
@@ -222,7 +223,7 @@ fn probe_of(lower: &mut Lower<'_>, header: &str, name: &str, item: &Item<'_>) ->
     })
 }
 
-/// The line without the comment of a default.
+/// Strips the trailing `# default:` comment from a line of TOML.
 fn without_comment(line: &str) -> String {
     line.split("  # default: ").next().unwrap_or(line).to_owned()
 }
@@ -301,7 +302,7 @@ fn balancer_of(lower: &mut Lower<'_>, header: &str, fields: &Fields, item: &Item
     })
 }
 
-/// Whether a balancer's table asks for the policy Local: some clouds check its nodes otherwise.
+/// Whether a `load_balancer` table sets externalTrafficPolicy Local, for which some clouds use other health checks.
 fn is_local(item: &Item<'_>) -> bool {
     let Some(ValueKind::Table(table)) = item.value().map(|value| &value.kind) else { return false };
     let policy = table.get("external_traffic_policy").map(|value| &value.kind);
@@ -324,7 +325,7 @@ fn keeper_of(fields: &Fields) -> Keeper {
     }
 }
 
-/// On how many machines a DaemonSet runs at the start.
+/// The number of nodes that a DaemonSet initially runs on.
 fn nodes_of(spec: &AppSpec, pools: &[ReadPool], (masters, schedulable): (u32, bool)) -> u32 {
     let pools = pools.iter().enumerate();
     let suited = pools.filter(|(index, pool)| spec.suits(Some(PoolId::from_index(*index)), pool.spec.runs_apps));
@@ -333,7 +334,7 @@ fn nodes_of(spec: &AppSpec, pools: &[ReadPool], (masters, schedulable): (u32, bo
     workers.saturating_add(masters)
 }
 
-/// Only a workload's own controller rolls out.
+/// Reads a workload's update strategy from `rollout`. Bare pods and Jobs cannot have one.
 fn rollout_of(
     lower: &mut Lower<'_>,
     header: &str,
@@ -429,7 +430,7 @@ fn on_sigterm_of(fields: &Fields) -> OnSigterm {
     }
 }
 
-/// What the app's own settings say; references, probes and tables within are filled in by the caller.
+/// Builds a workload's spec from its top-level settings. The caller fills in references, probes and nested tables.
 fn spec_of(name: String, fields: &Fields) -> AppSpec {
     let values = &fields.values;
     AppSpec {

@@ -1,4 +1,4 @@
-//! Records of `[app.NAME]` and the tables within, its traffic excepted.
+//! Setting definitions for `[app.NAME]` and its nested tables, except `traffic`, `rollout` and `load_balancer`.
 
 use super::record::{POD_RARE, count, dist, estimate, flag, period, resource, setting, span, table};
 use super::section::{Optional, Presets, Section};
@@ -9,7 +9,7 @@ use crate::config::{Kind, Resource, Setting};
 const APPS: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 const CORE: &str = "kubernetes pkg/apis/core/v1/defaults.go";
 
-/// `[app.NAME]`.
+/// The top-level settings of `[app.NAME]`.
 pub(super) static APP: Section = Section {
     entry: &table("app", "A workload and its Service.", &APP_SETTINGS, &[APPS, CORE]),
     optionals: &[&POOL, &CONCURRENCY, &LATENCY_BUSY, &RESTART_AT],
@@ -258,7 +258,7 @@ static RESTART_AT_SETTING: [Setting; 1] = [span(
     "rollproof's choice: a workload is not restarted unless the scenario schedules it",
 )];
 
-/// `readiness`, `liveness`, `startup`.
+/// The settings of a workload's `readiness`, `liveness` and `startup` probes.
 pub(super) static PROBE: Section = Section {
     entry: &table("probe", "A readiness, liveness or startup probe that the kubelet runs.", &PROBE_SETTINGS, &[CORE]),
     optionals: &[],
@@ -294,10 +294,10 @@ static PROBE_SETTINGS: [Setting; 5] = [
         CORE,
     ),
 ];
-/// Where it comes from that an app has no probe and no budget.
+/// The source cited when a workload defaults to having no probe, PodDisruptionBudget, HPA or volume.
 pub(super) const NONE_SOURCE: &str = "kubernetes: a workload has this feature only if its manifests define it";
 
-/// `volume`.
+/// The settings of `[app.NAME.volume]`.
 pub(super) static VOLUME: Section = Section {
     entry: &table(
         "volume",
@@ -329,7 +329,7 @@ static VOLUME_SETTINGS: [Setting; 3] = [
         estimate!("cloud block volumes usually detach in a few seconds, occasionally in 30 s"),
     ),
 ];
-/// `sidecar`.
+/// The settings of `[app.NAME.sidecar]`.
 pub(super) static SIDECAR: Section = Section {
     entry: &table(
         "sidecar",
@@ -363,7 +363,7 @@ static SIDECAR_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-/// `hpa`, its metrics' app aside.
+/// The settings of `[app.NAME.hpa]`.
 pub(super) static HPA: Section = Section {
     entry: &table(
         "hpa",
@@ -429,7 +429,7 @@ static HPA_METRICS_SETTING: [Setting; 1] = [setting(
     "metrics-server README.md: a single-replica Deployment unless configured for high availability",
 )];
 
-/// `router`: the presets of an ingress controller.
+/// The ingress controller presets for `[app.NAME.router]`.
 pub(super) static ROUTERS: Presets = Presets {
     about: "Makes the workload an ingress controller, which watches EndpointSlices and routes directly to backend \
         pods.",
@@ -470,7 +470,7 @@ static ENVOY_SETTINGS: [Setting; 5] = [
     flag("keeps", "true", KEEPS, ENVOY_DOCS),
 ];
 
-/// `flaw`.
+/// The settings of `[app.NAME.flaw]`: defects of a workload's new version.
 pub(super) static FLAW: Section = Section {
     entry: &table(
         "flaw",
@@ -504,7 +504,7 @@ static FLAW_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-/// `pdb` and `[[budget]]`, their rule aside.
+/// The settings of a PodDisruptionBudget (`pdb` or `[[budget]]`), except `min_available` and `max_unavailable`.
 pub(super) static BUDGET: Section = Section {
     entry: &table(
         "pdb",

@@ -12,14 +12,14 @@ use super::schema::closed;
 use crate::config::printed::printed_value;
 use crate::config::{Item, Place, Reader, SourceId, Table, Value, ValueKind};
 
-/// The key of the table in a scenario.
+/// The top-level key of the `[assumed]` table.
 pub(crate) const ASSUMED: &str = "assumed";
-/// The key of an entry that names its subjects.
+/// The key of an entry that lists the workloads, client groups or node pools that it applies to.
 const OF: &str = "of";
-/// The name of the only subject of [`Topic::Strategy`].
+/// The key of the `[strategy]` table, which is also the only subject of [`Topic::Strategy`].
 const STRATEGY: &str = "strategy";
 
-/// What an assumption is about.
+/// A kind of value that an import may have to assume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Topic {
     Strategy,
@@ -61,7 +61,7 @@ impl Topic {
         }
     }
 
-    /// The keys of a subject's table that hold the assumed values.
+    /// The scenario keys that hold this topic's assumed values.
     pub(crate) const fn keys(self) -> &'static [&'static str] {
         match self {
             Topic::Strategy => &["name"],
@@ -76,7 +76,7 @@ impl Topic {
         }
     }
 
-    /// Every table that can hold these keys, with the name that `of` gives it.
+    /// The tables (workloads, client groups, node pools or strategy) that this topic applies to, by their name in `of`.
     pub(crate) fn subjects(self, root: &mut Table) -> Vec<(String, &mut Table)> {
         match self {
             Topic::Strategy => child(root, STRATEGY).map(|table| (STRATEGY.to_owned(), table)).into_iter().collect(),
@@ -103,7 +103,7 @@ pub(crate) struct Assumed {
     pub(crate) topic: Topic,
     /// Each key with its assumed value, as TOML.
     pub(crate) values: Vec<(&'static str, String)>,
-    /// Names of subjects; see [`Topic::subjects`]. Never empty.
+    /// The workloads, client groups or node pools that have the values; see [`Topic::subjects`]. Never empty.
     pub(crate) of: Vec<String>,
 }
 
@@ -167,7 +167,7 @@ pub(super) fn forget_known(root: &mut Table, file: Option<SourceId>) {
     }
 }
 
-/// Reads the table, in the order of [`Topic::ALL`].
+/// Reads `[assumed]`, in the order of [`Topic::ALL`].
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<Assumed> {
     let Some(mut reader) = item.table() else { return Vec::new() };
     lower.page.header("[assumed]");
@@ -192,7 +192,7 @@ fn entry(topic: Topic, mut reader: Reader<'_>) -> Assumed {
     Assumed { topic, values, of }
 }
 
-/// What the values of a topic describe.
+/// A phrase that describes a topic in the JSON Schema.
 const fn subject_matter(topic: Topic) -> &'static str {
     match topic {
         Topic::Strategy => "which tool upgrades the cluster",

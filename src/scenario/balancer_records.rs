@@ -1,10 +1,10 @@
-//! Presets of what stands in front of the API servers: a load balancer, DNS, or an address that one master holds.
+//! Presets for how clients reach the API servers: a load balancer, DNS records or a virtual IP.
 
 use super::record::{count, dist, estimate, flag, period, setting, span, table};
 use super::section::{Presets, Section};
 use crate::config::{Kind, Setting};
 
-/// What a load balancer does with a connection that a target does not take.
+/// Defaults, with their sources, for how a load balancer retries a connection that a target refuses or ignores.
 pub(super) struct Retry {
     pub(super) next_tries: &'static str,
     pub(super) tries_source: &'static str,
@@ -12,7 +12,7 @@ pub(super) struct Retry {
     pub(super) timeout_source: &'static str,
 }
 
-/// AWS says that it tries again, not how often or after how long.
+/// AWS documents that a Classic ELB retries, but not how often or after what timeout.
 pub(super) const ELB_RETRY: Retry = Retry {
     next_tries: "2",
     tries_source: "AWS Classic Load Balancers user guide, BackendConnectionErrors: failed connections are retried, so \
@@ -32,7 +32,7 @@ pub(super) const NLB_RETRY: Retry = Retry {
                      `next_tries` is above 0",
 };
 
-/// The settings for that.
+/// Defines the `next_tries` and `connect_timeout` settings with the given defaults.
 pub(super) const fn retry(own: &Retry) -> [Setting; 2] {
     [
         count(
@@ -53,7 +53,7 @@ pub(super) const fn retry(own: &Retry) -> [Setting; 2] {
     ]
 }
 
-/// `[cluster.control_plane.load_balancer]`.
+/// The presets for `[cluster.control_plane.load_balancer]`.
 pub(super) static API_BALANCERS: Presets = Presets {
     about: "The load balancer in front of the API servers. All API clients use it, except processes on control-plane \
          nodes.",
@@ -61,7 +61,7 @@ pub(super) static API_BALANCERS: Presets = Presets {
     source: "kops release-1.18 pkg/model/awsmodel/api_loadbalancer.go: a Classic ELB",
 };
 
-/// What differs between load balancers of the API, as TOML.
+/// The defaults of one API load balancer preset, as TOML values, and their sources.
 struct Api {
     source: &'static str,
     balance: &'static str,
@@ -81,7 +81,7 @@ struct Api {
     fail_open: &'static str,
 }
 
-/// Where connections go to all masters, none of them holds the address.
+/// The source cited for `lease` in presets that have no virtual IP.
 const NO_LEASE: &str =
     "rollproof's choice: the lease duration is unused for this load balancer, because only a virtual IP has a lease";
 
@@ -153,7 +153,7 @@ const fn api(own: &Api) -> [Setting; 14] {
     ]
 }
 
-/// How long new connections take to follow a change.
+/// Defines the settings for how long a change in health or registration takes to affect new connections.
 const fn lags(own: &Api) -> [Setting; 3] {
     [
         dist(

@@ -1,4 +1,4 @@
-//! `[[actor]]`: who else acts on the cluster while the plan runs.
+//! `[[actor]]`: other automation that runs during the upgrade, such as an autoscaler or descheduler.
 
 use super::lower::{Lower, quoted};
 use crate::config::{Item, Problem, Reader, Values, code, resolved};
@@ -6,23 +6,23 @@ use crate::strategy::Actor;
 use crate::strategy::beside::{BesideEntry, CATALOG, find};
 use crate::world::spec::Spec;
 
-/// An actor beside the strategy, with its settings.
+/// An `[[actor]]` table: automation that runs alongside the upgrade strategy, with its settings.
 #[derive(Clone, Debug)]
 pub struct Beside {
-    /// Its entry in the catalogue, which builds the actor.
+    /// The catalogue entry that builds the actor.
     pub entry: &'static BesideEntry,
-    /// Its settings.
+    /// The actor's settings.
     pub values: Values,
 }
 
 impl Beside {
-    /// The actor, before its first call.
+    /// Builds the actor in its initial state.
     pub fn actor(&self) -> Box<dyn Actor> {
         (self.entry.build)(&self.values)
     }
 }
 
-/// Reads all actors.
+/// Reads all `[[actor]]` tables.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Beside> {
     item.tables().into_iter().filter_map(|reader| one(lower, reader, spec)).collect()
 }

@@ -1,4 +1,4 @@
-//! Budgets: `pdb` of an app, and `[[budget]]` over several apps.
+//! PodDisruptionBudgets (PDBs): a workload's own `pdb`, and `[[budget]]` tables that cover several workloads.
 
 use super::app::ReadApp;
 use super::app_records::BUDGET;
@@ -10,14 +10,15 @@ use crate::config::{Item, Problem, Reader, code};
 use crate::world::ids::AppId;
 use crate::world::spec::{BudgetRule, BudgetSpec, UnhealthyEviction};
 
-/// What a budget demands, and its lines.
+/// The rule and eviction policy of a PodDisruptionBudget, and its lines in the resolved scenario.
 pub(super) struct Demand {
     pub(super) rule: BudgetRule,
     pub(super) unhealthy: UnhealthyEviction,
     pub(super) lines: Vec<String>,
 }
 
-/// Reads the rule, of which there must be exactly one. Source: policy/v1, PodDisruptionBudgetSpec.
+/// Reads a PDB's rule: exactly one of `min_available` and `max_unavailable`. Source: policy/v1,
+/// PodDisruptionBudgetSpec.
 pub(super) fn demand(reader: &mut Reader<'_>) -> Option<Demand> {
     let fields = Fields::read(&BUDGET, reader);
     let (key, item) = reader.one_of(&["min_available", "max_unavailable"])?;
@@ -35,7 +36,7 @@ pub(super) fn demand(reader: &mut Reader<'_>) -> Option<Demand> {
     Some(Demand { rule, unhealthy, lines })
 }
 
-/// All budgets: each app's own, then those of `[[budget]]`.
+/// Collects all PodDisruptionBudgets: first each workload's own, then the `[[budget]]` tables.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, apps: &[ReadApp<'_>]) -> Vec<BudgetSpec> {
     let own = apps.iter().enumerate().filter_map(|(index, app)| {
         let demand = app.pdb.as_ref()?;

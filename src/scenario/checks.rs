@@ -1,4 +1,4 @@
-//! What can only be said of the whole: caps, and values that do not go together.
+//! Validation across tables: size limits and inconsistent settings.
 
 use std::collections::BTreeSet;
 
@@ -14,14 +14,14 @@ use crate::strategy::objections::objections;
 use crate::strategy::{Target, cluster_api_refuses};
 use crate::world::spec::{BudgetRule, Keeper, Layout, Spec, Spread, WorkloadKind};
 
-/// Most machines of a scenario, masters included: twenty times what Kubernetes supports.
+/// The most nodes that a scenario may have, including the control plane: twenty times what Kubernetes supports.
 pub const MAX_NODES: u64 = 100_000;
-/// Most pods: twenty times what Kubernetes supports.
+/// The most pods that a scenario may have: twenty times what Kubernetes supports.
 pub const MAX_PODS: u64 = 3_000_000;
 /// The most workloads that a scenario may have.
 pub const MAX_APPS: u64 = crate::world::spec::WORKLOADS_MAX as u64;
 
-/// A scenario and where its values stand.
+/// The parsed parts of a scenario that validation needs, with their source locations.
 pub(super) struct Given<'g, 'a> {
     pub(super) spec: &'g Spec,
     pub(super) layout: &'g Layout,
@@ -32,7 +32,7 @@ pub(super) struct Given<'g, 'a> {
     pub(super) plane: Plane,
 }
 
-/// Reports everything that does not go together.
+/// Runs all cross-table checks and reports their errors and warnings.
 pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
     caps(given, problems);
     masters(given, problems);
@@ -75,7 +75,7 @@ fn caps(given: &Given<'_, '_>, problems: &Diagnostics) {
     cap("workloads", "MAX_APPS", given.apps.len() as u64, MAX_APPS, last);
 }
 
-/// An even number of voters tolerates no more failures than one fewer. Source: etcd FAQ.
+/// Warns about an even number of etcd members, which tolerates no more failures than one fewer. Source: etcd FAQ.
 fn masters(given: &Given<'_, '_>, problems: &Diagnostics) {
     let replicas = given.spec.control_plane.replicas;
     if replicas.is_multiple_of(2) {
@@ -90,7 +90,7 @@ fn masters(given: &Given<'_, '_>, problems: &Diagnostics) {
     }
 }
 
-/// A version to go to, and a strategy that has nothing to do without one, or nothing with one.
+/// Warns if the strategy needs a new Kubernetes version and there is none, or if it ignores the one that is given.
 fn target(given: &Given<'_, '_>, problems: &Diagnostics) {
     let (from, to) = (given.spec.control_plane.from, given.spec.control_plane.to);
     let message = match (given.strategy.entry.target, from == to) {
@@ -140,7 +140,7 @@ fn manners(app: &ReadApp<'_>, problems: &Diagnostics) {
         problems.report(Problem::warning(code::VALUE, message, app.place_of("pre_stop")).help(help));
     }
     let skewed = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_));
-    // The least skew is the default: `check --resolved` writes it down, and nobody misses anything.
+    // Do not warn about the default of 1, which `check --resolved` writes out for every workload.
     if let (Some(place), false, 2..) = (app.fields.given("max_skew"), skewed, app.fields.values.count("max_skew")) {
         let message = "`max_skew` has no effect unless `spread` is \"hosts\" or \"zones\"";
         problems.report(Problem::warning(code::VALUE, message, place));
@@ -161,7 +161,7 @@ fn manners(app: &ReadApp<'_>, problems: &Diagnostics) {
     kept(app, problems);
 }
 
-/// What bare pods and those of a Job do not have.
+/// Checks for settings that bare pods and Jobs do not support.
 fn kept(app: &ReadApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     let who = match spec.keeper {
@@ -178,7 +178,8 @@ fn kept(app: &ReadApp<'_>, problems: &Diagnostics) {
             problems.report(Problem::error(code::VALUE, message, app.place_of(key)));
         }
     }
-    // Source: kubernetes pkg/controller/disruption/disruption.go, getExpectedScale: neither has a scale.
+    // Source: kubernetes pkg/controller/disruption/disruption.go, getExpectedScale: bare pods and Jobs have no scale
+    // subresource.
     if app.pdb.as_ref().is_some_and(|demand| !matches!(demand.rule, BudgetRule::MinAvailable(IntOrPercent::Int(_)))) {
         let message = format!(
             "the PodDisruptionBudget of `{}` blocks every eviction: {who} has no scale subresource, so only an \
@@ -190,7 +191,7 @@ fn kept(app: &ReadApp<'_>, problems: &Diagnostics) {
     }
 }
 
-/// What only some kinds of workload have.
+/// Checks the settings that apply only to StatefulSets or DaemonSets.
 fn kind(app: &ReadApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     let idle = |key: &str, of: &str| {
@@ -242,8 +243,8 @@ fn kind(app: &ReadApp<'_>, problems: &Diagnostics) {
     }
 }
 
-/// Users who reach nothing from the start say nothing about the upgrade. Masters are in no load balancer of an app:
-/// kops and kubeadm label them `node.kubernetes.io/exclude-from-external-load-balancers`.
+/// Reports a workload that clients cannot reach even without an upgrade. Control-plane nodes are not load balancer
+/// targets: kOps and kubeadm label them `node.kubernetes.io/exclude-from-external-load-balancers`.
 fn reached(given: &Given<'_, '_>, app: &ReadApp<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
     if spec.replicas == 0 && app.traffic.is_given() {
@@ -259,7 +260,7 @@ fn reached(given: &Given<'_, '_>, app: &ReadApp<'_>, problems: &Diagnostics) {
     }
 }
 
-/// A pod that asks for more than any machine has runs nowhere.
+/// Reports a workload whose pods request more CPU or memory than any eligible node has.
 fn fits(given: &Given<'_, '_>, app: &ReadApp<'_>, problems: &Diagnostics) {
     let plane = &given.spec.control_plane;
     let suited = given.spec.pools.entries().filter(|(id, _)| given.spec.suits(&app.spec, Some(*id)));

@@ -1,32 +1,32 @@
-//! Whose cloud a strategy upgrades in: what its machines and balancers are like where the scenario does not say.
+//! The cloud provider that a strategy implies, and its default instances, node groups and load balancers.
 
 use crate::config::{Table, ValueKind};
 use crate::strategy::managed::Provider;
 
-/// A cloud with a managed service for clusters.
+/// A cloud provider with a managed Kubernetes service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cloud {
     Amazon,
-    /// Amazon, where Auto Mode runs the nodes and the balancers.
+    /// EKS Auto Mode, in which AWS also manages the nodes and load balancers.
     AutoMode,
     Google,
     Azure,
 }
 
-/// A preset that holds where the scenario names none, and why.
+/// The name of a default preset, and the source cited for that default.
 pub(super) type Unsaid = (&'static str, &'static str);
 
 const WHY: &str = "rollproof's choice: this preset is the default because it is the usual one on the upgrade \
                    strategy's cloud provider";
 
-/// The strategy that a scenario names.
+/// The value of `strategy.name` in a scenario's table.
 pub(super) fn tool(root: &Table) -> Option<&str> {
     let ValueKind::Table(strategy) = &root.get("strategy")?.kind else { return None };
     let ValueKind::String(name) = &strategy.get("name")?.kind else { return None };
     Some(name)
 }
 
-/// Whether kops upgrades the cluster, and so has made it.
+/// Whether the strategy is a kOps one, which implies that kOps created the cluster.
 pub(super) fn is_kops(root: &Table) -> bool {
     tool(root).is_some_and(|name| name.starts_with("kops"))
 }
@@ -44,11 +44,11 @@ impl Cloud {
         }
     }
 
-    /// The load balancer that it makes for a Service, whose traffic policy may be Local.
+    /// The default load balancer preset for a Service. `local` means externalTrafficPolicy Local.
     pub(super) const fn balancer(self, local: bool) -> Unsaid {
         let preset = match (self, local) {
             (Cloud::Amazon, _) => "elb-classic",
-            // EKS user guide, "Use Service Annotations to configure Network Load Balancers".
+            // Source: EKS user guide, "Use Service Annotations to configure Network Load Balancers".
             (Cloud::AutoMode, _) => "nlb-ip",
             (Cloud::Google, false) => "google",
             (Cloud::Google, true) => "google-local",
@@ -57,7 +57,7 @@ impl Cloud {
         (preset, WHY)
     }
 
-    /// How machines of its managed groups start: from an image with everything on it.
+    /// The default instance preset. Managed nodes boot from an image with all binaries preinstalled.
     pub(super) const fn machine(self) -> Unsaid {
         let preset = match self {
             Cloud::Amazon | Cloud::AutoMode => "ec2-image",
@@ -67,7 +67,7 @@ impl Cloud {
         (preset, WHY)
     }
 
-    /// What its groups of machines are.
+    /// The default node group preset.
     pub(super) const fn group(self) -> Unsaid {
         let preset = match self {
             Cloud::Amazon => "managed-node-group",

@@ -1,4 +1,4 @@
-//! `[cluster]`: versions, masters, etcd, timings.
+//! `[cluster]`: Kubernetes versions, the control plane, etcd and component latencies.
 
 use super::balancer_records::API_BALANCERS;
 use super::layout::GroupKeys;
@@ -17,18 +17,18 @@ use crate::world::spec::{
     HealthCheck, NodeGroupSpec, OnDown, Timings,
 };
 
-/// `[cluster]`, read.
+/// The parsed `[cluster]` table.
 pub(super) struct Cluster {
     pub(super) control_plane: ControlPlaneSpec,
     pub(super) timings: Timings,
-    /// Machines that the account may run.
+    /// The maximum number of instances that the cloud account may run.
     pub(super) quota: Option<u32>,
     pub(super) given: Places,
     pub(super) nodes: PlaneNodes,
     pub(super) allows_pending: bool,
 }
 
-/// The control plane's part of the layout.
+/// The keys of `[cluster.control_plane]` that are not stored in its spec, such as node labels and taints.
 pub(super) struct PlaneNodes {
     pub(super) keys: GroupKeys,
     pub(super) hidden: bool,
@@ -36,22 +36,22 @@ pub(super) struct PlaneNodes {
     pub(super) managed: Option<managed::Given>,
 }
 
-/// Where the values stand that later checks speak of.
+/// The source locations of `[cluster]` values, for messages from later checks.
 pub(super) struct Places {
     pub(super) replicas: Place,
-    /// `version.to`.
+    /// The location of `version.to`.
     pub(super) target: Place,
-    /// Both versions are there.
+    /// Whether `version.from` and `version.to` are both present and valid.
     pub(super) versions: bool,
 }
 
-/// See `shutdown_grace` of machines.
+/// The default `shutdown_grace` with kOps 1.23 and later: 30 s, minus the 10 s reserved for critical pods.
 const KOPS_SHUTDOWN_GRACE: Span = Span::secs(20);
 
-/// Stands in for a version that is missing or wrong, which has been reported.
+/// Placeholder for a missing or invalid version, so that parsing can continue after the error is reported.
 const NO_VERSION: Version = Version::new(1, 14, 0);
 
-/// Reads the table; an absent one has been reported as missing.
+/// Reads `[cluster]`. If it is absent, the caller has already reported that.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Cluster {
     let empty = Table::empty(item.place());
     let mut cluster = item.table().unwrap_or_else(|| Reader::new(&empty, lower.problems));
@@ -83,7 +83,7 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Cluster {
     }
 }
 
-/// The versions before and after, where the latter stands, and whether both were given.
+/// Reads `cluster.version`. Returns `from`, `to`, the location of `to`, and whether both versions are valid.
 fn versions(lower: &mut Lower<'_>, item: &Item<'_>) -> (Version, Version, Place, bool) {
     let Some(mut version) = item.table() else { return (NO_VERSION, NO_VERSION, item.place(), false) };
     let from = version.required("from").version();
@@ -147,7 +147,7 @@ fn etcd(lower: &mut Lower<'_>, item: &Item<'_>, (from, to): (Version, Version)) 
     spec
 }
 
-/// Heartbeats that an election time-out must last. Source: etcd embed/config.go, Validate.
+/// The minimum etcd election timeout, in heartbeat intervals. Source: etcd embed/config.go, Validate.
 const MIN_ELECTION_HEARTBEATS: u64 = 5;
 
 fn plane(
@@ -189,7 +189,7 @@ fn plane(
         hops: Vec::new(),
         replicas: own.values.count("replicas") as u32,
         zones: own.values.count("zones") as u32,
-        // The strategy says so, which is read later.
+        // Set later, once the strategy has been read.
         managed: false,
         schedulable: own.values.flag("schedulable"),
         kubelets_balanced: own.values.choice("kubelet_to") == "load-balancer",
@@ -200,13 +200,13 @@ fn plane(
         load_balancer: balancer_of(&balancer),
         controllers: controllers_of(&controllers),
         machine: machine(&machines, lower.shutdown_grace),
-        // The volume of a member of etcd is in one zone.
+        // A control-plane node cannot change zones, because its etcd volume is zonal.
         group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..group(&groups) },
     };
     (spec, nodes, own.given("replicas").unwrap_or(item.place()))
 }
 
-/// Leader election's own rule. Source: client-go tools/leaderelection/leaderelection.go, NewLeaderElector.
+/// Validates the leader election timings. Source: client-go tools/leaderelection/leaderelection.go, NewLeaderElector.
 fn election_check(lower: &mut Lower<'_>, fields: &Fields, item: &Item<'_>) {
     let (lease, renew) = (fields.values.span("lease_duration"), fields.values.span("renew_deadline"));
     let retry = fields.values.span("retry_period");
@@ -216,7 +216,7 @@ fn election_check(lower: &mut Lower<'_>, fields: &Fields, item: &Item<'_>) {
             format!("leader election: `lease_duration` ({lease}) must be longer than `renew_deadline` ({renew})");
         lower.problems.report(Problem::error(code::VALUE, message, place("lease_duration")));
     }
-    // Tries are apart by up to 1.2 retry periods.
+    // 1.2 is client-go's jitter factor for the retry period.
     if renew <= retry + retry / 5 {
         let message = format!(
             "leader election: `renew_deadline` ({renew}) must be longer than 1.2 times `retry_period` ({retry})"
@@ -225,8 +225,8 @@ fn election_check(lower: &mut Lower<'_>, fields: &Fields, item: &Item<'_>) {
     }
 }
 
-/// Failures of liveness probes after which the kubelet restarts an API server. Sources: kops `upup/models/nodeup`
-/// manifest of kube-apiserver: 3, from kops 1.31 on 8; kubeadm `cmd/kubeadm/app/util/staticpod`: 8.
+/// The default failureThreshold of kube-apiserver's liveness probe. Sources: kops `upup/models/nodeup` manifest of
+/// kube-apiserver: 3, and 8 since kops 1.31; kubeadm `cmd/kubeadm/app/util/staticpod`: 8.
 fn liveness_failures(is_kops: bool, from: Version) -> u64 {
     if is_kops && !from.at_least(1, 31) { 3 } else { 8 }
 }

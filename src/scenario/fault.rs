@@ -1,7 +1,7 @@
-//! `[[fault]]`: what nature does, to whom and when.
+//! `[[fault]]`: which faults to inject, into which targets and when.
 //!
-//! `target = "each"` stands for everything that the kind can hit, each for itself: with `at` all at once, a common cause;
-//! with `every` each by its own luck.
+//! `target = "each"` creates one fault per possible target. With `at` they all fire together, as a common-cause
+//! failure; with `every` each target fails independently.
 
 use super::lower::{Lower, quoted};
 use crate::base::{Ratio, Span, Time};
@@ -11,10 +11,10 @@ use crate::fault::{Aim, FaultEntry, FaultSpec, PlanUnit, Target, Trigger};
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::{Layout, Spec};
 
-/// The word for a fault that is never repaired.
+/// The value of `lasting` for a fault that never recovers.
 const NEVER: &str = "never";
 
-/// The word for all targets.
+/// The value of `target` that selects every possible target.
 const EACH: &str = "each";
 
 /// The cluster whose nodes, pods and workloads a fault can name.
@@ -25,7 +25,7 @@ pub(super) struct Cluster<'c> {
 }
 
 impl Cluster<'_> {
-    /// The name by position, such as `workers-2`, of the listed node that has this real name.
+    /// Converts the name of a node listed in `nodes` into its positional name, such as `workers-2`.
     fn position_of(self, name: &str) -> Option<String> {
         let pools = self.spec.pools.iter().map(|pool| pool.name.as_str()).zip(&self.layout.pools);
         std::iter::once(("master", &self.layout.control_plane)).chain(pools).find_map(|(prefix, group)| {
@@ -38,12 +38,12 @@ impl Cluster<'_> {
 #[derive(Default)]
 pub(super) struct Faults {
     pub(super) specs: Vec<FaultSpec>,
-    /// The faults that fire at a share of the upgrade, by index in `specs`. The public [`Trigger`] cannot get a variant
-    /// for this, so their trigger is the one that [`by_share`] returns.
+    /// The faults that fire at a percentage of the upgrade, by index in `specs`. The public [`Trigger`] cannot get a
+    /// variant for this, so their trigger is the placeholder that [`by_share`] returns.
     pub(super) shares: Vec<(usize, Ratio)>,
 }
 
-/// When the faults of one table fire.
+/// When the faults of one `[[fault]]` table fire.
 #[derive(Clone, Copy)]
 struct Timing {
     trigger: Trigger,
@@ -56,17 +56,18 @@ impl From<Trigger> for Timing {
     }
 }
 
-/// The trigger of a fault that fires `offset` after a share of the upgrade. No tool reports this phase.
+/// The placeholder trigger of a fault that fires `offset` after a percentage of the upgrade. No tool reports this
+/// phase.
 const fn by_share(offset: Span) -> Trigger {
     Trigger::Phase { unit: PlanUnit::Cluster, phase: StepPhase::Transition, offset }
 }
 
-/// Whether a trigger stands for a share of the upgrade.
+/// Whether `trigger` is the placeholder for a fault that fires at a percentage of the upgrade.
 pub(super) fn is_by_share(trigger: Trigger) -> bool {
     matches!(trigger, Trigger::Phase { offset, .. } if trigger == by_share(offset))
 }
 
-/// Reads all faults.
+/// Reads all `[[fault]]` tables.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, cluster: Cluster<'_>) -> Faults {
     let mut faults = Faults::default();
     for (specs, share) in item.tables().into_iter().filter_map(|reader| table(lower, reader, cluster)) {
@@ -77,7 +78,8 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, cluster: Cluster<'_>)
     faults
 }
 
-/// Reads one table: a fault for each of its targets, and the share of the upgrade at which they fire, if any.
+/// Reads one `[[fault]]` table. Returns a fault per target, and the percentage of the upgrade at which they fire, if
+/// any.
 fn table(
     lower: &mut Lower<'_>,
     mut reader: Reader<'_>,
@@ -154,7 +156,7 @@ fn targets(
     }
 }
 
-/// `at` or `every`.
+/// Reads when a fault fires, from either `at` or `every`.
 fn trigger(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> Option<Timing> {
     let every = reader.optional("every");
     match every.is_given() {
@@ -163,7 +165,7 @@ fn trigger(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>)
     }
 }
 
-/// `every = "30d"`: a mean time between failures.
+/// Reads a recurring fault's mean time between failures, such as `every = "30d"`.
 fn by_rate(lower: &mut Lower<'_>, reader: &mut Reader<'_>, every: &Item<'_>) -> Option<Trigger> {
     for other in ["at", "offset"].map(|key| reader.optional(key)) {
         if other.is_given() {
@@ -180,7 +182,7 @@ fn by_rate(lower: &mut Lower<'_>, reader: &mut Reader<'_>, every: &Item<'_>) -> 
     Some(Trigger::Every(mean))
 }
 
-/// `at = "5m"`, `at = "50%"` or `at = "master-2:transition"`, each with an optional `offset`.
+/// Reads `at = "5m"`, `at = "50%"` or `at = "master-2:transition"`, each with an optional `offset`.
 fn at(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> Option<Timing> {
     let (at, offset_item) = (reader.required("at"), reader.optional("offset"));
     let offset = offset_item.span();
@@ -193,7 +195,7 @@ fn at(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> O
         Some(text) if text.trim_end().ends_with('%') => {
             share(lower, &at).map(|share| Timing { trigger: by_share(offset), share: Some(share) })
         }
-        // Only a number begins with a digit, so that a mistake in a time is told as one.
+        // Text that starts like a number is parsed as a time, so that a typo in it is not reported as an unknown phase.
         Some(text) if !text.trim_start().starts_with(|c: char| c.is_ascii_digit() || c == '-') => {
             let resolve = |text: &str| Trigger::phase(text, offset, cluster.spec);
             let by_node_name = || {
@@ -216,7 +218,7 @@ fn at(lower: &mut Lower<'_>, reader: &mut Reader<'_>, cluster: Cluster<'_>) -> O
     trigger
 }
 
-/// `at = "50%"`: a share of the workers to upgrade.
+/// Reads `at = "50%"`: a fraction of the worker nodes to upgrade, which must be above zero.
 fn share(lower: &Lower<'_>, at: &Item<'_>) -> Option<Ratio> {
     let share = at.ratio()?;
     if share == Ratio::ZERO {
@@ -227,7 +229,7 @@ fn share(lower: &Lower<'_>, at: &Item<'_>) -> Option<Ratio> {
     Some(share)
 }
 
-/// The outer `None`: wrong, which was reported; the inner: never repaired.
+/// Reads a fault's duration. Returns `None` after reporting an error, and `Some(None)` if the fault never recovers.
 fn lasting(lower: &mut Lower<'_>, item: &Item<'_>, default: Span, source: &str) -> Option<Option<Span>> {
     if !item.is_given() {
         lower.page.line(&format!("lasting = \"{default}\"  # default: {source}"));

@@ -1,11 +1,11 @@
-//! Keys as Kubernetes and its tools call them, answered with those of a scenario.
+//! Suggests the scenario equivalent when an unknown key is a field name from Kubernetes or a related tool.
 
 use crate::config::{Problem, code};
 
-/// Keys that people bring along, each with the line that says the same.
+/// Pairs of a familiar Kubernetes field name and the equivalent scenario syntax.
 type Known = &'static [(&'static str, &'static str)];
 
-/// Under `[cluster]`.
+/// Hints for unknown keys in `[cluster]`.
 const OF_CLUSTER: Known = &[
     ("masters", "control_plane = { replicas = 3 }"),
     ("replicas", "control_plane = { replicas = 3 }"),
@@ -13,11 +13,11 @@ const OF_CLUSTER: Known = &[
     ("kubernetesVersion", "version = { from = \"1.33\", to = \"1.34\" }"),
 ];
 
-/// Under `[[node_pool]]`.
+/// Hints for unknown keys in `[[node_pool]]`.
 const OF_POOL: Known =
     &[("replicas", "count = 3"), ("size", "count = 3"), ("nodeCount", "count = 3"), ("desiredCapacity", "count = 3")];
 
-/// Under `[app.NAME]`.
+/// Hints for unknown keys in `[app.NAME]`.
 const OF_APP: Known = &[
     ("terminationGracePeriodSeconds", "grace = \"30s\""),
     ("preStop", "pre_stop = \"10s\""),
@@ -44,7 +44,7 @@ const OF_APP: Known = &[
     ("rps", "traffic.users = { from = \"pool:workers\", rps = 50 }"),
 ];
 
-/// Under a probe of an app.
+/// Hints for unknown keys in a workload's readiness, liveness or startup probe.
 const OF_PROBE: Known = &[
     ("periodSeconds", "period = \"10s\""),
     ("timeoutSeconds", "timeout = \"1s\""),
@@ -53,7 +53,7 @@ const OF_PROBE: Known = &[
     ("successThreshold", "success_threshold = 1"),
 ];
 
-/// What people may bring along to a place of a scenario, such as `app.web.readiness`.
+/// The hints for the table at a path such as `app.web.readiness`.
 fn known_at(place: &str) -> Known {
     let (section, rest) = place.split_once(['.', '[']).unwrap_or((place, ""));
     match (section, rest.split('.').nth(1)) {
@@ -65,13 +65,13 @@ fn known_at(place: &str) -> Known {
     }
 }
 
-/// Whether two keys differ in nothing but how they join words.
+/// Whether two keys are equal, ignoring case, hyphens and underscores.
 fn same(one: &str, other: &str) -> bool {
     let letters = |key: &str| key.replace(['_', '-'], "").to_ascii_lowercase();
     letters(one) == letters(other)
 }
 
-/// Says of an unknown key that people know from Kubernetes what it is called here.
+/// If `problem` is about an unknown key that is a Kubernetes field name, sets its help to the scenario equivalent.
 pub(super) fn answer(problem: &mut Problem) {
     if problem.code != code::UNKNOWN_KEY {
         return;
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
     use crate::scenario::parse;
 
-    /// A plan with a line more at a place.
+    /// A minimal scenario with `line` added to the table that `place` names.
     fn plan(place: &str, line: &str) -> String {
         let at = |this: &str| if this == place { line } else { "" };
         let version = "version = { from = \"1.33\", to = \"1.34\" }";

@@ -27,19 +27,19 @@ pub struct Gap {
 }
 
 impl Gap {
-    /// The location and the message.
+    /// The message, prefixed with the manifest's location if there is one.
     pub(crate) fn summary(&self) -> String {
         self.location.as_ref().map_or_else(|| self.message.clone(), |location| format!("{location}: {}", self.message))
     }
 
-    /// The gap and both ways to resolve it, in one paragraph.
+    /// A warning that describes the unsimulated input and says how to fix or accept it.
     pub(crate) fn warning(&self) -> String {
         let (summary, fix) = (self.summary(), self.fix.trim_end_matches('.'));
         format!("{}. Fix: {fix}. Or accept it with --accept {}", summary.trim_end_matches('.'), self.id)
     }
 }
 
-/// Reads the gaps, and marks those that `accept` names.
+/// Reads the `[[gap]]` tables (input that is not simulated), and marks those that `accept` names.
 pub(super) fn read(lower: &mut Lower<'_>, root: &mut Reader<'_>) -> Vec<Gap> {
     let accept = root.optional("accept");
     lower.page.given("accept", &accept);

@@ -1,4 +1,4 @@
-//! `strategy.hops` and `strategy.hop_nodes`: the versions on the way of a plan that walks several minors.
+//! `strategy.hops` and `strategy.hop_nodes`: the intermediate versions of an upgrade across several minor versions.
 
 use super::lower::Lower;
 use crate::base::Version;
@@ -6,11 +6,11 @@ use crate::config::{Place, Problem, Reader, ValueKind, code};
 use crate::strategy::{Refusal, each_minor, walk_check};
 use crate::world::spec::ControlPlaneSpec;
 
-/// What was asked for.
+/// The intermediate versions that a scenario requests, and how worker nodes follow them.
 #[derive(Clone, Debug, Default)]
 pub struct Hops {
     way: Way,
-    /// Workers jump as far as the skew policy lets them.
+    /// Whether worker nodes skip as many intermediate versions as the version skew policy allows.
     pub jump: bool,
     place: Option<Place>,
 }
@@ -23,7 +23,7 @@ enum Way {
     Listed(Vec<Version>),
 }
 
-/// Reads the keys of a strategy's table.
+/// Reads `hops` and `hop_nodes` from `[strategy]`.
 pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Hops {
     let hops = reader.optional("hops");
     let nodes = reader.optional("hop_nodes");
@@ -51,8 +51,8 @@ pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Hops {
 }
 
 impl Hops {
-    /// The versions that the control plane walks, the last of which is the version after. What may not be walked is
-    /// reported.
+    /// The versions that the control plane is upgraded to in turn, ending with `to`. Reports a step that is not
+    /// allowed, such as a skipped minor version.
     pub(super) fn walk(&self, lower: &Lower<'_>, (from, to): (Version, Version), target: Place) -> Vec<Version> {
         let mut hops = match &self.way {
             Way::Direct => vec![to],
@@ -75,7 +75,8 @@ impl Hops {
     }
 }
 
-/// The etcd of each version on the way; it never goes back, whatever was asked for the ends.
+/// Pairs each intermediate Kubernetes version with its etcd version, clamped between the initial and final etcd
+/// versions so that etcd is never downgraded.
 pub(super) fn on_the_way(
     plane: &ControlPlaneSpec,
     hops: &[Version],
@@ -86,11 +87,12 @@ pub(super) fn on_the_way(
     between.map(|version| (*version, of(*version).clamp(least, most))).collect()
 }
 
-/// From here on etcd 3.5 mends what 3.6 would stumble over. Source: etcd blog, "Avoiding zombie cluster members when
-/// upgrading to etcd v3.6"; etcd issues 19557 and 20793.
+/// The first etcd 3.5 release that repairs the stale membership data that breaks an upgrade to 3.6. Source: etcd blog,
+/// "Avoiding zombie cluster members when upgrading to etcd v3.6"; etcd issues 19557 and 20793.
 const SOUND_BEFORE_3_6: Version = Version::new(3, 5, 26);
 
-/// A step of etcd that leaves out a minor. Source: etcd documentation, "Upgrade etcd": one minor at a time.
+/// Warns if etcd would skip a minor version, or go to 3.6 from an unsafe 3.5 release. Source: etcd documentation,
+/// "Upgrade etcd": one minor at a time.
 pub(super) fn etcd_check(lower: &Lower<'_>, plane: &ControlPlaneSpec, target: Place) {
     let steps = [plane.etcd.from].into_iter().chain(plane.hops.iter().map(|(_, etcd)| *etcd)).chain([plane.etcd.to]);
     let steps: Vec<Version> = steps.collect();

@@ -27,8 +27,8 @@ const PORTABLE: [&str; 11] = [
     "delete-drain",
 ];
 
-/// Sets `cluster.control_plane.managed` in the variants that have a portable strategy and do not set it. Returns a
-/// sentence on each such strategy.
+/// Sets `cluster.control_plane.managed` in the variants that have a provider-independent strategy and do not set it.
+/// Returns a note for the report on each such strategy.
 pub(super) fn share(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String> {
     let name = |root: &Table| cloud::tool(root).unwrap_or_default().to_owned();
     let is_portable = |root: &Table| PORTABLE.contains(&name(root).as_str());

@@ -1,4 +1,4 @@
-//! From a file, its overrides and a strategy's name to a scenario, or to all that is wrong.
+//! Loads a scenario from TOML and applies overrides, returning either a valid scenario or all validation errors.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -23,43 +23,43 @@ use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{Layout, Spec};
 use std::sync::Arc;
 
-/// Keys of which one table has only one, so that an override of one replaces the other.
+/// Groups of mutually exclusive keys. Overriding one key removes the others of its group from the table.
 pub(super) const EXCLUSIVE: &[&[&str]] =
     &[&["min_available", "max_unavailable"], &["fixed", "uniform", "exponential", "lognormal"]];
 
-/// What was asked for, without a mistake.
+/// A validated scenario: the cluster, its workloads, the upgrade strategy, faults and the objective.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    /// Its name; the file's stem where the file gives none.
+    /// The scenario's name, which defaults to the file's stem.
     pub name: String,
-    /// The question it asks, in a sentence or two; may be empty.
+    /// A short description of the question that the scenario answers. May be empty.
     pub about: String,
-    /// 32 hexadecimal digits over what the file means, overrides included: the same whatever comments, line ends and
-    /// the order of keys.
+    /// A hash (32 hex digits) of the parsed contents, including overrides. It does not depend on comments, line endings
+    /// or key order.
     pub hash: String,
-    /// The cluster, its apps and its users.
+    /// The cluster, its workloads and their clients.
     pub spec: Arc<Spec>,
-    /// Who upgrades it, and how.
+    /// The upgrade strategy and its settings.
     pub strategy: strategy::Chosen,
-    /// New versions of apps, and who brings them to their users.
+    /// New workload versions to deploy during the run, each with its delivery tool.
     pub rollouts: Vec<Rollout>,
-    /// Who else acts on the cluster while the plan runs.
+    /// Other automation that runs during the upgrade, from `[[actor]]`.
     pub beside: Vec<super::Beside>,
-    /// What nature does.
+    /// The faults to inject.
     pub faults: Vec<FaultSpec>,
-    /// What the plan is held to.
+    /// The limits and invariants that the upgrade is checked against.
     pub objective: Objective,
-    /// What it is held to with so many faults, where the scenario says so; in order of their number, from 1.
+    /// The objectives from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
     pub objective_with_faults: Vec<(u32, Objective)>,
-    /// What the program adds to the catalogues for it; no file can say it.
+    /// Custom strategies, fault kinds and invariants that the calling program defines.
     pub own: Own,
-    /// How far a run goes.
+    /// Limits on the length of a simulation run.
     pub limits: Limits,
-    /// What it may not have meant.
+    /// Warnings about settings that are valid but probably unintended.
     pub warnings: Warnings,
-    /// What the file says, overrides included.
+    /// The parsed TOML, with overrides applied.
     pub table: Table,
-    /// What the strategy's cloud decides where the scenario does not say, such as a preset of load balancers.
+    /// Descriptions of the presets, such as for load balancers, that default to those of the strategy's cloud provider.
     pub presets: Vec<String>,
     pub(super) resolved: String,
     pool_strategies: Option<PoolStrategies>,
@@ -83,7 +83,7 @@ pub struct Scenario {
     pub gaps: Vec<super::Gap>,
     /// The values that the import chose and the user has not set since.
     pub(crate) assumed: Vec<assumed::Assumed>,
-    /// Whether an assumption that would flip the verdict turns `holds` into `undecided`.
+    /// Whether the verdict becomes `undecided` if the upgrade passes only when an assumed value is right.
     pub(crate) strict: bool,
 }
 
@@ -117,7 +117,8 @@ fn set(table: &mut Table, key: &str, kind: ValueKind) {
 }
 
 impl Scenario {
-    /// The faults that fire at a share of the upgrade, by ascending index in `faults`, which callers may have changed.
+    /// The faults that fire at a percentage of the upgrade, by ascending index in `faults`. Skips any whose trigger a
+    /// caller has changed.
     pub(crate) fn fault_shares(&self) -> impl Iterator<Item = (usize, Ratio)> {
         let is_unchanged = |index: usize| self.faults.get(index).is_some_and(|spec| fault::is_by_share(spec.trigger));
         self.fault_shares.iter().copied().filter(move |(index, _)| is_unchanged(*index))
@@ -139,7 +140,7 @@ impl Scenario {
     }
 }
 
-/// What a scenario may not have meant.
+/// Warnings about a scenario's settings that are valid but probably unintended.
 #[derive(Clone, Debug)]
 pub struct Warnings {
     pub(super) sources: Sources,
@@ -147,20 +148,20 @@ pub struct Warnings {
 }
 
 impl Warnings {
-    /// Whether there is none.
+    /// Whether there are no warnings.
     pub fn is_empty(&self) -> bool {
         self.problems.is_empty()
     }
-    /// What each says, without its place.
+    /// The warning messages, without their locations.
     pub fn messages(&self) -> impl Iterator<Item = &str> {
         self.problems.iter().map(|problem| problem.message.as_str())
     }
-    /// Each with its place, for programs.
+    /// The warnings with their locations, as structured records.
     pub fn records(&self) -> Vec<Record> {
         records(&self.sources, &self.diagnostics())
     }
 
-    /// How many there are; the same one in several places counts once.
+    /// The number of distinct warnings. The same warning at several locations counts once.
     pub fn count(&self) -> usize {
         mistakes(&self.diagnostics())
     }
@@ -185,8 +186,8 @@ impl fmt::Display for Warnings {
     }
 }
 
-/// A scenario that cannot be used. Prints everything that is wrong, with its places; `{:#}` breaks long messages for a
-/// terminal. Exit code 2.
+/// The validation errors of a scenario, for which the command exits 2. Displays all of them with their locations;
+/// `{:#}` wraps long messages for a terminal.
 #[derive(Clone, Debug)]
 pub struct Refused {
     sources: Sources,
@@ -194,15 +195,15 @@ pub struct Refused {
 }
 
 impl Refused {
-    /// The texts that the places point into.
+    /// The source texts that the error locations refer to.
     pub const fn sources(&self) -> &Sources {
         &self.sources
     }
-    /// Everything that is wrong.
+    /// All validation errors.
     pub const fn problems(&self) -> &Diagnostics {
         &self.problems
     }
-    /// Each with its place, for programs.
+    /// The errors with their locations, as structured records.
     pub fn records(&self) -> Vec<Record> {
         records(&self.sources, &self.problems)
     }
@@ -211,7 +212,8 @@ impl Refused {
         Refused { problems: unrelated::not_a_scenario(&sources, &problems).unwrap_or(problems), sources }
     }
 
-    /// What a file comes to that has errors: each mistake once, and no doubts, which may come of the mistakes.
+    /// Keeps only the original errors, dropping follow-on errors and warnings, and adds hints for Kubernetes field
+    /// names.
     fn of(sources: Sources, problems: Diagnostics, root: &Table) -> Refused {
         problems.drop_followers(root);
         problems.retain(|problem| problem.severity == Severity::Error);
@@ -228,15 +230,15 @@ impl fmt::Display for Refused {
 
 impl std::error::Error for Refused {}
 
-/// With `{:#}` for a terminal, with `{}` one line a message.
+/// Formats problems, wrapped for a terminal or with each message on one line.
 fn page(sources: &Sources, problems: &Diagnostics, for_terminal: bool) -> String {
     if for_terminal { render_wrapped(sources, problems) } else { render(sources, problems) }
 }
 
-/// Reads a scenario's file. `overrides` are `path=value`; `strategy` replaces the file's.
+/// Loads a scenario file. Each of `overrides` is `path=value`, and `strategy` replaces the file's strategy.
 ///
 /// # Errors
-/// With everything that is wrong.
+/// If the file cannot be read or is invalid. The error lists every problem.
 pub fn load(path: &Path, overrides: &[String], strategy: Option<&str>) -> Result<Scenario, Refused> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let Some(id) = sources.read(path, &problems) else { return Err(Refused::new(sources, problems)) };
@@ -244,19 +246,19 @@ pub fn load(path: &Path, overrides: &[String], strategy: Option<&str>) -> Result
     read(sources, problems, (id, &stem), (overrides, strategy), &Own::default())
 }
 
-/// Reads a scenario's text; `name` stands for the file in messages.
+/// Parses a scenario from TOML text. `name` is the file name to show in messages.
 ///
 /// # Errors
-/// With everything that is wrong.
+/// If the scenario is invalid. The error lists every problem.
 pub fn parse(name: &str, text: &str, overrides: &[String], strategy: Option<&str>) -> Result<Scenario, Refused> {
     parse_with(name, text, (overrides, strategy), &Own::default())
 }
 
-/// Reads a scenario's bytes, such as those of standard input, with all that is looked at in a file: size and encoding,
-/// too. `name` stands for the file in messages; what is called `<stdin>` there gives the scenario the name `stdin`.
+/// Parses a scenario from bytes, such as standard input, checking size and encoding as for a file. `name` is the file
+/// name to show in messages. Without angle brackets, it is also the default scenario name: `<stdin>` gives `stdin`.
 ///
 /// # Errors
-/// With everything that is wrong.
+/// If the scenario is invalid. The error lists every problem.
 pub fn parse_bytes(
     name: &str,
     bytes: &[u8],
@@ -269,10 +271,10 @@ pub fn parse_bytes(
     read(sources, problems, (id, name.trim_matches(['<', '>'])), (overrides, strategy), &Own::default())
 }
 
-/// [`parse`] with what a program adds to the catalogues: `changes` are the overrides and the strategy.
+/// Like [`parse`], with custom strategies, fault kinds and invariants. `changes` holds the overrides and the strategy.
 ///
 /// # Errors
-/// With everything that is wrong.
+/// If the scenario is invalid. The error lists every problem.
 pub fn parse_with(name: &str, text: &str, changes: (&[String], Option<&str>), own: &Own) -> Result<Scenario, Refused> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add(name, text);
@@ -311,7 +313,7 @@ pub(super) struct Origin<'a> {
     pub(super) stem: &'a str,
 }
 
-/// Converts a table to which all overrides have been applied. `problems` are those found so far.
+/// Validates a table, with all overrides applied, and builds the scenario. `problems` holds those found so far.
 pub(super) fn validate(
     mut root: Table,
     Origin { sources, file, stem }: Origin<'_>,
@@ -326,11 +328,11 @@ pub(super) fn validate(
     Ok(scenario(lowered, root, own, Warnings { sources, problems: problems.sorted() }))
 }
 
-/// The scenario that a table means, such as a changed [`Scenario::table`], with what the program adds to the
-/// catalogues; `name` is that of a file that gives none.
+/// Builds a scenario from a parsed table, such as a modified [`Scenario::table`]. `name` is the default scenario name,
+/// and `own` adds custom strategies, fault kinds and invariants.
 ///
 /// # Errors
-/// With everything that is wrong; nothing has a place in a file.
+/// If the scenario is invalid. The error lists every problem, without file locations.
 pub fn from_table(name: &str, mut root: Table, own: &Own) -> Result<Scenario, Refused> {
     let (sources, problems) = (Sources::new(), Diagnostics::new());
     presets::expand(&mut root);
@@ -342,7 +344,7 @@ pub fn from_table(name: &str, mut root: Table, own: &Own) -> Result<Scenario, Re
     Ok(scenario(lowered, root, own, Warnings { sources, problems: problems.sorted() }))
 }
 
-/// See [`Scenario::hash`].
+/// Computes [`Scenario::hash`] for a table.
 pub(crate) fn hash_of(table: &Table) -> String {
     table.fingerprint().iter().map(|byte| format!("{byte:02x}")).collect()
 }
@@ -383,7 +385,7 @@ fn scenario(lowered: Lowered, root: Table, own: &Own, warnings: Warnings) -> Sce
     }
 }
 
-/// What the file says, overrides included, as a file of its own with a name.
+/// The scenario as a standalone TOML file, with its name and all overrides included.
 pub fn document(scenario: &Scenario) -> String {
     let mut table = scenario.table.clone();
     if table.get("name").is_none() {
@@ -392,7 +394,7 @@ pub fn document(scenario: &Scenario) -> String {
     crate::config::printed::document(&table)
 }
 
-/// The scenario as TOML with every default filled in, and where each comes from. Reading it gives an equal scenario.
+/// The scenario as TOML with every default filled in and annotated with its source. Parsing it gives an equal scenario.
 pub fn resolved(scenario: &Scenario) -> &str {
     &scenario.resolved
 }

@@ -1,4 +1,4 @@
-//! From the table of a file to a scenario: one pass over all tables, everything wrong reported.
+//! Converts parsed TOML into the parts of a scenario, in one pass that reports every problem.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,30 +28,30 @@ use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{Layout, Spec};
 
-/// Version of the format of scenarios.
+/// The version of the scenario file format.
 pub const SCHEMA: u32 = 1;
 
-/// What all parts of the lowering share.
+/// State shared by the functions that read a scenario's tables.
 pub(super) struct Lower<'a> {
-    /// Where problems go.
+    /// Collects errors and warnings.
     pub(super) problems: &'a Diagnostics,
-    /// What the program adds to the catalogues.
+    /// Custom strategies, fault kinds and invariants that the calling program defines.
     pub(super) own: &'a Own,
-    /// The scenario printed back.
+    /// The resolved scenario, with all defaults filled in, which is written as the tables are read.
     pub(super) page: Page,
-    /// The cloud that the strategy upgrades in, if it is one's own.
+    /// The cloud provider that the strategy or the managed control plane implies, if any.
     pub(super) cloud: Option<Cloud>,
     /// The name in `[strategy]`, which is read after the node pools.
     pub(super) strategy: Option<String>,
-    /// Whether kops made the cluster.
+    /// Whether kOps created the cluster.
     pub(super) is_kops: bool,
-    /// How long the tool that made the cluster lets machines wait for their pods when they stop.
+    /// The default graceful node shutdown period, which depends on the tool that created the cluster.
     pub(super) shutdown_grace: Span,
-    /// What that cloud decides, since the scenario does not say.
+    /// Descriptions of the presets that default to those of the cloud provider.
     pub(super) presets: BTreeSet<String>,
 }
 
-/// What a table means. Sound only if no error was reported.
+/// The parts of a scenario read from its table. Valid only if no error was reported.
 pub(super) struct Lowered {
     pub(super) name: String,
     pub(super) about: String,
@@ -99,7 +99,7 @@ fn base_spec(cluster: &cluster::Cluster, pools: &[pool::ReadPool], apps: &[app::
     }
 }
 
-/// Lowers the whole file. `fallback` is the name of a scenario that gives none.
+/// Reads and validates all tables of a scenario. `fallback` is the name to use if it has no `name` key.
 pub(super) fn lower(root: &Table, fallback: &str, own: &Own, problems: &Diagnostics) -> Lowered {
     own.check(problems);
     let mut lower = Lower::new(root, own, problems);
@@ -184,14 +184,14 @@ impl<'a> Lower<'a> {
         }
     }
 
-    /// Remembers a preset that the strategy's cloud has chosen.
+    /// Records a preset if it came from the cloud provider's defaults instead of from the scenario.
     pub(super) fn chose(&mut self, what: &str, chosen: &section::Chosen) {
         if self.cloud.is_some() && chosen.is_unsaid() {
             self.presets.insert(format!("`{}` {what}", chosen.preset));
         }
     }
 
-    /// Decides who runs the control plane, and through which versions it and the workers are upgraded.
+    /// Determines whether the control plane is managed, and the intermediate versions for it and the workers.
     fn control_plane(&self, cluster: &mut cluster::Cluster, strategy: &mut Chosen) -> Plane {
         let plane = Plane::of(cluster.nodes.managed, strategy, self.problems);
         cluster.control_plane.managed = plane.provider().is_some();
@@ -207,7 +207,7 @@ impl<'a> Lower<'a> {
         }
         let walked = strategy.hops.walk(self, (plane.from, plane.to), target);
         plane.hops = hops::on_the_way(plane, &walked, of_kubernetes);
-        // The etcd of a managed control plane is its cloud's care.
+        // With a managed control plane, the provider is responsible for upgrading etcd.
         if !plane.managed {
             hops::etcd_check(self, plane, target);
         }
@@ -237,12 +237,12 @@ impl<'a> Lower<'a> {
     }
 }
 
-/// The name of a scenario that gives none, made of its file's: what a run writes of it must read back.
+/// Derives a default scenario name from a file stem. It must be a DNS label, so that the saved scenario parses again.
 fn name_of(file: &str) -> String {
     if is_label(file) { file.to_owned() } else { label_of(file).unwrap_or_else(|| "scenario".to_owned()) }
 }
 
-/// The text as a string of TOML.
+/// Quotes text as a TOML string.
 pub(super) fn quoted(text: &str) -> String {
     use crate::config::printed::printed_value;
     use crate::config::{Place, Value, ValueKind};

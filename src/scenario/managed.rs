@@ -11,7 +11,7 @@ use crate::world::spec::ControlPlaneSpec;
 pub(super) const KEY: &str = "managed";
 const PROVIDERS: [(&str, Provider); 3] = [("eks", Provider::Eks), ("gke", Provider::Gke), ("aks", Provider::Aks)];
 
-/// The key as the scenario gives it.
+/// The value of `cluster.control_plane.managed`, and its location.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Given {
     /// `None` for `false`.
@@ -19,7 +19,7 @@ pub(super) struct Given {
     place: Place,
 }
 
-/// Who runs the control plane.
+/// Whether the control plane is self-hosted or managed, and what upgrades it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Plane {
     SelfHosted,
@@ -49,7 +49,7 @@ pub(super) fn named_in(root: &Table) -> Option<Provider> {
 }
 
 impl Plane {
-    /// Combines the key with the strategy, which takes precedence if it belongs to a provider.
+    /// Combines `cluster.control_plane.managed` with the strategy, which takes precedence if it belongs to a provider.
     pub(super) fn of(given: Option<Given>, strategy: &Chosen, problems: &Diagnostics) -> Plane {
         let asked = given.and_then(|given| given.provider);
         let own = Provider::of_strategy(strategy.name()).filter(|_| strategy.entry.hides_etcd);
@@ -74,8 +74,8 @@ impl Plane {
         }
     }
 
-    /// Warns if a custom plan has stages for a control plane that it cannot touch, or upgrades workers past one that
-    /// nothing upgrades.
+    /// Warns if a custom plan has control-plane stages although the control plane is managed, or upgrades the workers
+    /// but not a self-hosted control plane.
     pub(super) fn check_plan(strategy: &Chosen, plane: &ControlPlaneSpec, place: Place, problems: &Diagnostics) {
         let Some(plan) = &strategy.plan else { return };
         if plane.managed {

@@ -1,8 +1,8 @@
-//! Floor 5: what was asked for. TOML in, a [`Scenario`] out that cannot be wrong; or [`Refused`], with every problem.
+//! Scenario parsing and validation: turns TOML into a valid [`Scenario`], or into [`Refused`] with every problem.
 //!
-//! Each table of a scenario is a record of settings (`*_records.rs`), from which its reader, its part of the JSON
-//! Schema and its part of [`resolved`] follow. The other files turn records into the world's
-//! [`Spec`](crate::world::spec::Spec) and refuse what does not go together.
+//! The settings of each table are defined once (`*_records.rs`). The table's parser, its part of the JSON Schema and
+//! its part of [`resolved`] are derived from that definition. The other files convert the parsed values into a
+//! [`Spec`](crate::world::spec::Spec) and reject inconsistent settings.
 
 mod accepted;
 mod apis;

@@ -1,11 +1,11 @@
-//! The same scenario at several times its load.
+//! Scales a scenario's client traffic, for `--load`.
 
 use super::load::Scenario;
 use crate::base::Rate;
 use crate::config::printed::printed_key;
 use crate::world::spec::{Connections, RateStep};
 
-/// What `--set` takes to multiply the requests and the streams of all users.
+/// The `PATH=VALUE` overrides that multiply every client group's request rate and stream count by `times`.
 pub fn more_load(plan: &Scenario, times: f64) -> Vec<String> {
     let rps = |rate: Rate| rate.as_f64() * times;
     let mut sets = Vec::new();

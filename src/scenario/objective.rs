@@ -1,4 +1,4 @@
-//! `[objective]`: what the plan is held to; and `[limits]`: how far a run goes.
+//! `[objective]`: the limits that an upgrade is checked against. `[limits]`: the maximum length of a simulation run.
 
 use super::lower::{Lower, quoted};
 use super::record::{count, period, setting, span, table};
@@ -9,21 +9,22 @@ use crate::config::quantity::LONGEST;
 use crate::config::{Item, Kind, Problem, Setting, code};
 use crate::observe::laws::{self, Completion, Objective};
 
-/// How far a run goes.
+/// Limits on the length of a simulation run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// A run that lasts longer is undecided.
+    /// The simulated time limit. A run that exceeds it is undecided.
     pub horizon: Span,
-    /// A run of more events is undecided.
+    /// The maximum number of simulation events. A run that exceeds it is undecided.
     pub events: u64,
-    /// Traffic goes on this long after the plan has ended.
+    /// How long client traffic continues after the upgrade ends.
     pub tail: Span,
 }
 
 const OURS: &str = "rollproof's choice: the default objective is zero downtime";
-/// The word for no bound.
+/// The value that removes a limit.
 const ANY: &str = "any";
-/// The key that, for faults, replaces what they cost on a quiet day.
+/// The key that limits the time at risk of dropping requests. For runs with faults, it replaces the limit derived from
+/// the same faults without an upgrade.
 pub const EXPOSED: &str = "max_exposed";
 
 pub(super) static OBJECTIVE: Section = Section {
@@ -120,7 +121,7 @@ pub(super) static LIMITS: Section = Section {
     entry: &table("limits", "Limits on the length of a simulation run.", &LIMITS_SETTINGS, &["rollproof"]),
     optionals: &[],
 };
-/// Events, and the writes among them, are numbered in 32 bits; a restore writes several at once.
+/// Event and write numbers are 32-bit. This leaves a margin, because a restore makes several writes at once.
 const EVENTS_MAX: u64 = 4_000_000_000;
 
 static LIMITS_SETTINGS: [Setting; 3] = [
@@ -148,20 +149,20 @@ static LIMITS_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-/// What the plan is held to without a fault, and with so many of them where that is said.
+/// A scenario's objectives for runs without and with injected faults.
 pub(super) struct Objectives {
-    /// Without.
+    /// The objective for runs without faults.
     pub(super) plain: Objective,
-    /// By number of faults, in order; from 1.
+    /// The objectives from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
     pub(super) faults: Vec<(u32, Objective)>,
     /// The time limit for the upgrade without faults.
     pub(super) max_duration: Option<Span>,
 }
 
-/// Most faults that an objective can be for.
+/// The largest `N` in `[objective.faults.N]`.
 pub(super) const FAULTS_MAX: u32 = 9;
 
-/// Reads `[objective]` and `[objective.faults.1]` and so on.
+/// Reads `[objective]` and any `[objective.faults.N]`.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Objectives {
     let Some(mut reader) = item.table() else {
         let plain = without_fault(lower, &Fields::defaults(&OBJECTIVE), None);
@@ -206,13 +207,14 @@ fn max_duration(lower: &mut Lower<'_>, fields: &Fields, objective: &Objective) -
     Some(most)
 }
 
-/// What is asked of any plan with faults, but for the keys that are given: it may lose requests, and it may stop as long
-/// as it stops safely. How long it may be exposed is asked of the same faults on a quiet day, unless it is said here.
+/// The default objective for runs with faults: `plain`, except that the upgrade may lose requests and may stop safely.
+/// Unless `[objective.faults.N]` limits the time at risk of dropping requests, that time is compared with a run that
+/// has the same faults but no upgrade.
 pub fn of_any_plan(plain: &Objective) -> Objective {
     Objective { max_lost: None, completion: Completion::MayStopSafely, ..plain.clone() }
 }
 
-/// What `[objective.faults.N]` asks for.
+/// Builds the objective of `[objective.faults.N]`, using the defaults for runs with faults for omitted keys.
 fn with_faults(
     lower: &mut Lower<'_>,
     number: u32,
@@ -231,7 +233,7 @@ fn with_faults(
         completion: if given("completion") { own.completion } else { any.completion },
         laws: if named.is_some() { own.laws } else { any.laws },
     };
-    // Printed, the bound of a quiet day would be one of its own.
+    // Omit a default `max_exposed`: written out, it would replace the limit derived from the run without an upgrade.
     let lines = says(&objective).into_iter().filter(|(key, _)| *key != EXPOSED || given(EXPOSED));
     let lines: Vec<String> = lines.map(|(key, value)| format!("{key} = {value}{}", source(given(key)))).collect();
     lower.page.table(&format!("[objective.faults.{number}]"), &lines);
@@ -239,7 +241,7 @@ fn with_faults(
     objective
 }
 
-/// Each key of an objective, but for its laws, with its value as TOML.
+/// Each key of an objective except `laws`, with its value as TOML.
 pub fn says(objective: &Objective) -> [(&'static str, String); 6] {
     let any = || quoted(ANY);
     let count = |most: Option<u64>| most.map_or_else(any, |most| most.to_string());
@@ -258,9 +260,9 @@ pub fn says(objective: &Objective) -> [(&'static str, String); 6] {
     ]
 }
 
-/// What the keys of a table ask for, defaults where they are not given.
+/// Builds an objective from a table's values. `named` lists the invariants to check, and defaults to all of them.
 fn asked(fields: &Fields, named: Option<Vec<&'static str>>) -> Objective {
-    // What may lose a request is exposed while it does: whoever allows the one allows the other.
+    // Losing a request implies time at risk, so setting only `max_lost` makes `max_exposed` unlimited.
     let only_lost = fields.given("max_lost").is_some() && fields.given(EXPOSED).is_none();
     Objective {
         max_lost: fields.optional("max_lost").map(|values| values.count("max_lost")),
@@ -276,7 +278,7 @@ fn asked(fields: &Fields, named: Option<Vec<&'static str>>) -> Objective {
     }
 }
 
-/// What `[objective]` asks for.
+/// Builds the objective of `[objective]` and adds it to the resolved scenario.
 fn without_fault(lower: &mut Lower<'_>, fields: &Fields, named: Option<Vec<&'static str>>) -> Objective {
     let laws_given = named.is_some();
     let objective = asked(fields, named);
@@ -294,12 +296,12 @@ fn print_laws(lower: &mut Lower<'_>, objective: &Objective, given: bool) {
     lower.page.line(&format!("laws = [{}]{}", names.join(", "), source(given)));
 }
 
-/// Where a value comes from that is not given.
+/// The `# default:` comment for an objective key, or an empty string if the scenario sets the key.
 fn source(given: bool) -> String {
     if given { String::new() } else { format!("  # default: {OURS}") }
 }
 
-/// The laws that are named; unknown ones are reported.
+/// Reads the invariant names in `laws`, and reports unknown ones. `None` if the key is absent.
 fn read_laws(lower: &Lower<'_>, item: &Item<'_>) -> Option<Vec<&'static str>> {
     item.value()?;
     let known = laws::CATALOG.iter().map(laws::Law::name);

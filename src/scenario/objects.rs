@@ -32,7 +32,7 @@ impl ObjectName {
         self.namespace.as_ref().map_or_else(|| self.name.clone(), |namespace| format!("{namespace}/{}", self.name))
     }
 
-    /// The object of a workload that names none.
+    /// The default object for a workload without an `object` key: its kind and name, without a namespace.
     pub(super) fn of(app: &AppSpec) -> ObjectName {
         let kind = match (app.keeper, app.kind) {
             (Keeper::Nobody, _) => "Pod",
@@ -58,7 +58,7 @@ impl fmt::Display for ObjectName {
     }
 }
 
-/// Reads the key from a workload's table.
+/// Reads `object` from a workload's table.
 pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Option<ObjectName> {
     let item = reader.optional("object");
     lower.page.given("object", &item);
@@ -70,7 +70,7 @@ pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Option<Obj
     object
 }
 
-/// The JSON Schema of the key.
+/// The JSON Schema of `app.NAME.object`.
 pub(super) fn schema() -> Json {
     json!({
         "type": "string",

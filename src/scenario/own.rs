@@ -1,4 +1,4 @@
-//! What a program adds to the catalogues for a scenario of its own: strategies, kinds of faults, laws.
+//! Custom strategies, fault kinds and invariants that a program using the library adds to the built-in ones.
 
 use crate::config::{Diagnostics, Entry, Place, Problem, code, nearest};
 use crate::fault::{self, FaultEntry, UnknownFault};
@@ -6,9 +6,9 @@ use crate::observe::own::Law;
 use crate::strategy::StrategyEntry;
 use crate::strategy::catalog::{self as strategies, UnknownStrategy};
 
-/// What a program adds to the catalogues, for the scenarios that are read with it.
+/// Custom strategies, fault kinds and invariants to use when parsing a scenario.
 ///
-/// A file may name them, and only a program that adds them can read that file: the command `rollproof` cannot.
+/// A scenario file that names one can be loaded only by a program that defines it, not by the `rollproof` command.
 ///
 /// ```
 /// use rollproof::api::{Law, Own};
@@ -37,30 +37,30 @@ pub struct Own {
 }
 
 impl Own {
-    /// Nothing.
+    /// Creates an empty set of custom definitions.
     pub fn new() -> Own {
         Own::default()
     }
-    /// With a law that the plan is held to, whatever its objective says.
+    /// Adds an invariant that is always checked, regardless of the scenario's objective.
     pub fn law(mut self, law: Law) -> Own {
         self.laws.push(law);
         self
     }
-    /// With a strategy that `[strategy]` can name.
+    /// Adds a strategy that `[strategy]` can name.
     pub fn strategy(mut self, entry: &'static StrategyEntry) -> Own {
         self.strategies.push(entry);
         self
     }
-    /// With a kind of fault that `[[fault]]` can name, and that a proof can be asked about.
+    /// Adds a fault kind that `[[fault]]` can name and that a proof can inject.
     pub fn fault(mut self, kind: &'static FaultEntry) -> Own {
         self.faults.push(kind);
         self
     }
-    /// Its laws.
+    /// The custom invariants.
     pub fn laws(&self) -> &[Law] {
         &self.laws
     }
-    /// Names of its strategies and kinds of faults.
+    /// The names of the custom strategies and fault kinds.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         self.entries().map(|entry| entry.name)
     }
@@ -70,28 +70,28 @@ impl Own {
         strategies.chain(self.faults.iter().map(|kind| kind.entry))
     }
 
-    /// All strategies, those of the catalogue first.
+    /// The built-in strategies, followed by the custom ones.
     pub(super) fn all_strategies(&self) -> impl Iterator<Item = &'static StrategyEntry> {
         strategies::CATALOG.iter().chain(&self.strategies).copied()
     }
-    /// All kinds of faults, those of the catalogue first.
+    /// The built-in fault kinds, followed by the custom ones.
     pub(crate) fn all_faults(&self) -> impl Iterator<Item = &'static FaultEntry> {
         fault::CATALOG.iter().chain(&self.faults).copied()
     }
-    /// The strategy of this name.
+    /// Looks up a built-in or custom strategy by name.
     pub(super) fn find_strategy(&self, name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
         let names = || self.all_strategies().map(|strategy| strategy.entry.name);
         let found = self.all_strategies().find(|strategy| strategy.entry.name == name);
         found.ok_or_else(|| UnknownStrategy { name: name.to_owned(), nearest: nearest(name, names()) })
     }
-    /// The kind of fault of this name.
+    /// Looks up a built-in or custom fault kind by name.
     pub(super) fn find_fault(&self, name: &str) -> Result<&'static FaultEntry, UnknownFault> {
         let names = || self.all_faults().map(|kind| kind.entry.name);
         let found = self.all_faults().find(|kind| kind.entry.name == name);
         found.ok_or_else(|| UnknownFault { name: name.to_owned(), nearest: nearest(name, names()) })
     }
 
-    /// Reports entries that cannot be used: a name that is taken, a default that its own reader refuses.
+    /// Reports invalid custom definitions, such as a duplicate name or a default value that does not parse.
     pub(super) fn check(&self, problems: &Diagnostics) {
         let report = |message: String, help: &str| {
             problems.report(Problem::error(code::VALUE, message, Place::Nowhere).help(help));

@@ -1,4 +1,4 @@
-//! Records of `[cluster.control_plane]`, `[cluster.etcd]` and `[cluster.timings]`.
+//! Setting definitions for `[cluster.control_plane]`, `[cluster.etcd]` and `[cluster.timings]`.
 
 use super::record::{MACHINE_RARE, count, dist, estimate, flag, period, resource, setting, span, table};
 use super::section::{Optional, Section};
@@ -293,7 +293,7 @@ pub(super) static ETCD_SECTION: Section = Section {
     entry: &table("etcd", "The etcd cluster, with one member on each control-plane node.", &ETCD_SETTINGS, &[ETCD]),
     optionals: &[&PRE_VOTE, &FSYNC_BUSY],
 };
-/// Longest election time-out that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
+/// The longest election timeout that etcd accepts. Source: etcd embed/config.go, maxElectionMs.
 const MAX_ELECTION: Span = Span::secs(50);
 static ETCD_SETTINGS: [Setting; 3] = [
     setting(
@@ -456,6 +456,6 @@ static TIMINGS_SETTINGS: [Setting; 12] = [
     ),
 ];
 
-/// What the default of etcd's version rests on.
+/// The source cited for the default etcd version.
 pub(super) const ETCD_VERSION_SOURCE: &str =
     "kubernetes cmd/kubeadm/app/constants/constants.go: kubeadm's etcd version for this Kubernetes version";

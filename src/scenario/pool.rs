@@ -1,4 +1,4 @@
-//! `[[node_pool]]`: groups of worker machines.
+//! `[[node_pool]]`: pools of worker nodes.
 
 use super::cloud::Cloud;
 use super::layout::GroupKeys;
@@ -12,10 +12,10 @@ use crate::strategy::rebalancing::Rebalancing;
 use crate::world::ids::PoolId;
 use crate::world::spec::{HealthCheckKind, MachineSpec, NodeGroupSpec, PoolSpec, ScaleIn};
 
-/// A pool, read.
+/// A parsed `[[node_pool]]` table.
 pub(super) struct ReadPool {
     pub(super) spec: PoolSpec,
-    /// Where its count stands.
+    /// The location of the `count` key, or of the table if the key is not set.
     pub(super) count: Place,
     pub(super) nodes: GroupKeys,
     pub(super) strategy: Option<ReadStrategy>,
@@ -28,10 +28,10 @@ pub(super) const PRICE: &str = "price_per_hour";
 /// Upper limit of a price, high enough for any currency.
 pub(super) const PRICE_MAX: f64 = 1e9;
 
-/// Names that labels of the masters use.
+/// Names that a pool cannot have, because they refer to control-plane nodes or to the whole cluster.
 const RESERVED: [&str; 3] = ["master", "masters", "cluster"];
 
-/// Reads all pools.
+/// Reads all `[[node_pool]]` tables.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Vec<ReadPool> {
     let mut pools: Vec<ReadPool> = Vec::new();
     let mut places: Vec<Place> = Vec::new();
@@ -93,7 +93,7 @@ pub(super) fn prices(pools: &[ReadPool], problems: &Diagnostics) -> Vec<(PoolId,
     prices
 }
 
-/// Fewest and most machines; both or none.
+/// Reads a pool's autoscaling range. `min_size` defaults to 1 and requires `max_size`.
 fn size(lower: &Lower<'_>, fields: &Fields, place: Place) -> Option<(u32, u32)> {
     let least = fields.optional("min_size").map(|values| values.count("min_size") as u32);
     let most = fields.optional("max_size").map(|values| values.count("max_size") as u32);
@@ -127,7 +127,7 @@ fn spec_of(name: String, fields: &Fields, (machines, shutdown_grace): (&Chosen, 
     }
 }
 
-/// A preset's values as the world reads them.
+/// Converts an instance preset into its spec. `by_tool` is the upgrade tool's default for `shutdown_grace`.
 pub(super) fn machine(chosen: &Chosen, by_tool: Span) -> MachineSpec {
     let values = &chosen.fields.values;
     MachineSpec {
@@ -141,7 +141,7 @@ pub(super) fn machine(chosen: &Chosen, by_tool: Span) -> MachineSpec {
     }
 }
 
-/// A preset's values as the world reads them.
+/// Converts a node group preset into its spec.
 pub(super) fn group(chosen: &Chosen) -> NodeGroupSpec {
     let values = &chosen.fields.values;
     let capacity = chosen.fields.optional("zone_capacity");

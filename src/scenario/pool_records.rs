@@ -1,4 +1,4 @@
-//! Records of `[[node_pool]]` and of machines.
+//! Setting definitions for `[[node_pool]]`, instances, node groups and `[cluster.cloud]`.
 
 use super::record::{MACHINE_RARE, count, dist, estimate, flag, period, resource, setting, span, table};
 use super::section::{Optional, Presets, Section};
@@ -6,7 +6,7 @@ use crate::config::{Kind, Resource, Setting};
 
 const NODE_TYPE: &str = "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
 
-/// `[[node_pool]]`, its name and machine aside.
+/// The basic settings of `[[node_pool]]`, without its name and nested tables.
 pub(super) static POOL: Section = Section {
     entry: &table("node-pool", "A pool of identical worker nodes.", &POOL_SETTINGS, &[NODE_TYPE]),
     optionals: &[&MIN_SIZE, &MAX_SIZE],
@@ -69,7 +69,7 @@ static POOL_SETTINGS: [Setting; 8] = [
     ),
 ];
 
-/// `machine` of masters and pools.
+/// The instance presets for the `machine` key of the control plane and of node pools.
 pub(super) static MACHINES: Presets = Presets {
     about: "Start-up and shutdown behaviour of the instances (VMs) that the nodes run on.",
     all: &[&EC2, &IMAGE, &GCE, &AZURE, &IN_PLACE],
@@ -255,7 +255,7 @@ static MAX_SIZE_SETTING: [Setting; 1] = [count(
 )];
 const AUTOSCALER: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
 
-/// `group` of masters and pools.
+/// The node group presets for the `group` key of the control plane and of node pools.
 pub(super) static NODE_GROUPS: Presets = Presets {
     about: "How the cloud's node group launches, health-checks and scales in its instances.",
     all: &[&AUTO_SCALING_GROUP, &MANAGED_NODE_GROUP, &INSTANCE_GROUP, &SCALE_SET],
@@ -441,7 +441,7 @@ static ZONE_CAPACITY_SETTING: [Setting; 1] = [count(
     "rollproof's choice: a zone's capacity is unlimited unless configured, because clouds publish no figure for it",
 )];
 
-/// `[cluster.cloud]`.
+/// The settings of `[cluster.cloud]`.
 pub(super) static CLOUD: Section = Section {
     entry: &table(
         "cloud",

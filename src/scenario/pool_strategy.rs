@@ -12,7 +12,7 @@ use crate::strategy::Actor;
 use crate::strategy::per_pool::{POOL_TOOLS, PoolStrategy, PoolTool, can_combine};
 use crate::world::ids::PoolId;
 
-/// A pool's table, before it inherits from `[strategy]`.
+/// A parsed `[node_pool.strategy]` table, before it inherits from `[strategy]`.
 pub(super) struct ReadStrategy {
     tool: &'static PoolTool,
     values: Values,
@@ -25,14 +25,14 @@ impl ReadStrategy {
     }
 }
 
-/// The node pools that differ from `[strategy]`.
+/// The upgrade tools and settings of the node pools that override `[strategy]`.
 #[derive(Clone, Debug)]
 pub(super) struct PoolStrategies {
     cluster: &'static PoolTool,
     pools: Vec<PoolStrategy>,
 }
 
-/// Reads the table of one pool, if it has one. `is_upgraded` is the pool's `upgrade` key.
+/// Reads a pool's `strategy` table, if it has one. `is_upgraded` is the pool's `upgrade` key.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, is_upgraded: bool) -> Option<ReadStrategy> {
     let mut reader = item.table()?;
     let name = reader.optional("name");
@@ -63,7 +63,7 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, is_upgraded: bool) ->
     Some(ReadStrategy { tool, values })
 }
 
-/// The pool's tool. Reports an error if it cannot be simulated with the cluster's strategy.
+/// Selects the pool's upgrade tool. Reports an error if it cannot be simulated with the cluster's strategy.
 fn tool(lower: &Lower<'_>, table: &Item<'_>, name: &Item<'_>) -> Option<&'static PoolTool> {
     // A missing or unknown name is reported with `[strategy]`.
     let strategy = lower.own.find_strategy(lower.strategy.as_deref()?).ok()?;
@@ -103,7 +103,7 @@ fn names<'t>(tools: impl Iterator<Item = &'t PoolTool>) -> String {
 }
 
 impl PoolStrategies {
-    /// `None` if no pool has the table.
+    /// Collects the pools' own strategies. `None` if no pool has a `strategy` table.
     pub(super) fn of(pools: &[ReadPool], strategy: &Chosen) -> Option<PoolStrategies> {
         let cluster = PoolTool::find(strategy.name())?;
         let own = |(index, pool): (usize, &ReadPool)| {
@@ -114,7 +114,7 @@ impl PoolStrategies {
         (!pools.is_empty()).then_some(PoolStrategies { cluster, pools })
     }
 
-    /// The actor for all pools. `None` if `strategy` has replaced the one that the pools were read for.
+    /// The actor that upgrades all pools. `None` if `strategy` has replaced the one that the pools were read for.
     pub(super) fn actor(&self, strategy: &Chosen) -> Option<Box<dyn Actor>> {
         std::ptr::eq(self.cluster.strategy, strategy.entry).then(|| self.cluster.actor(&strategy.values, &self.pools))
     }
@@ -133,7 +133,7 @@ pub(super) fn replace(root: &mut Table, old: Option<&str>, new: &str, problems: 
     }
 }
 
-/// Returns whether anything is left of a pool's table.
+/// Drops the keys of a pool's `strategy` table that do not work with strategy `new`. Returns whether any remain.
 fn adapt(table: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) -> bool {
     let own = table.entries.iter().find_map(|(key, value)| match &value.kind {
         ValueKind::String(name) if key.name == "name" && Some(name.as_str()) != old => Some(name.clone()),
@@ -160,7 +160,7 @@ fn adapt(table: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics
     !table.entries.is_empty()
 }
 
-/// The JSON Schema of the table. It allows every tool's keys, because the tool may be named in `[strategy]`.
+/// The JSON Schema of `[node_pool.strategy]`. It allows every tool's keys, because `[strategy]` may name the tool.
 pub(super) fn schema() -> Json {
     let mut all = Map::new();
     for tool in POOL_TOOLS {

@@ -1,8 +1,8 @@
-//! Presets named by a word become tables, so that an override of one key keeps the preset and both forms hash alike.
+//! Expands preset names into tables, so that overriding one key keeps the preset and both forms have the same hash.
 
 use crate::config::{Key, Table, Value, ValueKind};
 
-/// Turns `machine = "ec2"` into `machine = { preset = "ec2" }` wherever a preset can stand.
+/// Turns `machine = "ec2"` into `machine = { preset = "ec2" }`, for every `machine` and `load_balancer` key.
 pub(super) fn expand(root: &mut Table) {
     if let Some(plane) = child(root, "cluster").and_then(|cluster| child(cluster, "control_plane")) {
         expand_key(plane, "load_balancer");

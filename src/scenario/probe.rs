@@ -1,4 +1,4 @@
-//! `[[probe]]`: clients that measure the control plane.
+//! `[[probe]]`: synthetic probes, which measure the availability of etcd and the API server.
 
 use super::lower::{Lower, quoted};
 use super::record::{dist, estimate, period, span, table};
@@ -9,7 +9,7 @@ use crate::fault::{Aim, Target};
 use crate::world::ids::ProbeId;
 use crate::world::spec::{PlaneProbeSpec, ProbeKind, ProbeTarget, Spec};
 
-/// `[[probe]]`, its name, kind and target excepted.
+/// The settings of `[[probe]]`, except `name`, `kind` and `target`.
 pub(super) static PROBE_CLIENT: Section = Section {
     entry: &table(
         "probe",
@@ -66,14 +66,14 @@ static UNTIL_SETTING: [Setting; 1] = [span(
     OURS,
 )];
 
-/// Names of kinds.
+/// The values of a synthetic probe's `kind`.
 pub(super) const KINDS: [(&str, ProbeKind); 2] = [("etcd-put", ProbeKind::EtcdPut), ("api-write", ProbeKind::ApiWrite)];
-/// The target that is each master at once.
+/// The value of `target` that probes every control-plane node.
 pub(super) const EACH_MEMBER: &str = "each-member";
-/// The target that is the API's load balancer.
+/// The value of `target` that probes the API load balancer.
 pub(super) const LOAD_BALANCER: &str = "load-balancer";
 
-/// Reads all probes.
+/// Reads all `[[probe]]` tables.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, spec: &Spec) -> IdVec<ProbeId, PlaneProbeSpec> {
     let mut probes: Vec<PlaneProbeSpec> = Vec::new();
     for reader in item.tables() {

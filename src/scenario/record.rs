@@ -1,10 +1,10 @@
-//! Short ways to write a setting's record.
+//! Constructors for setting definitions: the key, type, default, description and source of each scenario setting.
 
 use crate::base::Span;
 use crate::config::quantity::LONGEST;
 use crate::config::{Entry, Kind, Resource, Setting};
 
-/// The default of a number that no source fixes, with what it rests on.
+/// Builds the source text for a default that is our own estimate, from the reasoning behind it.
 macro_rules! estimate {
     ($basis:literal) => {
         concat!("rollproof's estimate: ", $basis)
@@ -12,7 +12,7 @@ macro_rules! estimate {
 }
 pub(super) use estimate;
 
-/// A setting.
+/// Defines a setting of any type, without a unit.
 pub(super) const fn setting(
     key: &'static str,
     kind: Kind,
@@ -23,7 +23,7 @@ pub(super) const fn setting(
     Setting { key, about, kind, default, unit: "", source }
 }
 
-/// A distribution of durations.
+/// Defines a setting whose value is a probability distribution of durations.
 pub(super) const fn dist(
     key: &'static str,
     default: &'static str,
@@ -33,7 +33,7 @@ pub(super) const fn dist(
     setting(key, Kind::Dist, default, about, source)
 }
 
-/// A duration of any length, zero included.
+/// Defines a duration setting that may be zero.
 pub(super) const fn span(
     key: &'static str,
     default: &'static str,
@@ -43,7 +43,7 @@ pub(super) const fn span(
     setting(key, Kind::Duration { min: Span::ZERO, max: LONGEST }, default, about, source)
 }
 
-/// A duration of at least a millisecond, for periods and time-outs.
+/// Defines a duration setting of at least one millisecond, for periods and timeouts.
 pub(super) const fn period(
     key: &'static str,
     default: &'static str,
@@ -53,7 +53,7 @@ pub(super) const fn period(
     setting(key, Kind::Duration { min: Span::millis(1), max: LONGEST }, default, about, source)
 }
 
-/// True or false.
+/// Defines a boolean setting.
 pub(super) const fn flag(
     key: &'static str,
     default: &'static str,
@@ -63,7 +63,7 @@ pub(super) const fn flag(
     setting(key, Kind::Bool, default, about, source)
 }
 
-/// A number of `unit`.
+/// Defines an integer setting with a unit and an inclusive range.
 pub(super) const fn count(
     (key, unit): (&'static str, &'static str),
     (min, max): (u64, u64),
@@ -74,13 +74,13 @@ pub(super) const fn count(
     Setting { unit, ..setting(key, Kind::Count { min, max }, default, about, source) }
 }
 
-/// Pods seldom ask for less millicores or MiB; who writes less more likely means cores or GiB.
+/// A unitless pod request below this many millicores or MiB gets a warning, because it probably means cores or GiB.
 pub(super) const POD_RARE: u64 = 10;
 
-/// No machine has less millicores or MiB.
+/// A unitless node capacity below this many millicores or MiB gets a warning, because it probably means cores or GiB.
 pub(super) const MACHINE_RARE: u64 = 100;
 
-/// CPU or memory, of which a plain number below `rare` is doubtful.
+/// Defines a CPU or memory setting. A number without a unit that is below `rare` gets a warning.
 pub(super) const fn resource(
     (key, of, rare): (&'static str, Resource, u64),
     (min, max): (u64, u64),
@@ -91,7 +91,7 @@ pub(super) const fn resource(
     Setting { unit: of.unit(), ..setting(key, Kind::Resource { of, min, max, rare }, default, about, source) }
 }
 
-/// The record of a table that is no plug-in.
+/// Defines a plain scenario table, as opposed to a catalogue entry such as a strategy or fault.
 pub(super) const fn table(
     name: &'static str,
     about: &'static str,

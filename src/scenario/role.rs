@@ -8,7 +8,7 @@ use crate::config::Reader;
 use crate::world::ids::AppId;
 use crate::world::spec::{RolloutKind, Spec};
 
-/// Reads the key from a workload's table.
+/// Reads `role` from a workload's table.
 pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Option<Role> {
     let item = reader.optional("role");
     lower.page.given("role", &item);
@@ -37,7 +37,7 @@ fn inferred(spec: &Spec, id: AppId) -> Role {
     }
 }
 
-/// The JSON Schema of the key.
+/// The JSON Schema of `app.NAME.role`.
 pub(super) fn schema() -> Json {
     json!({
         "enum": Role::choices().map(|(name, _)| name),

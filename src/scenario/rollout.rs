@@ -1,4 +1,4 @@
-//! `[[rollout]]`: new versions of apps that a delivery tool brings to their users.
+//! `[[rollout]]`: new workload versions deployed by a delivery tool, such as Argo Rollouts or Flagger.
 
 use super::app::ReadApp;
 use super::lower::{Lower, quoted};
@@ -9,7 +9,7 @@ use crate::strategy::delivery::{Asked, CATALOG, Rollout, find};
 use crate::world::ids::AppId;
 use crate::world::spec::Keeper;
 
-/// Reads all rollouts; their apps learn whether a tool owns their ReplicaSets.
+/// Reads all `[[rollout]]` tables, and marks the workloads whose ReplicaSets the delivery tool manages.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, apps: &mut [ReadApp<'_>]) -> Vec<Rollout> {
     let mut rollouts: Vec<Rollout> = Vec::new();
     for reader in item.tables() {
@@ -24,7 +24,7 @@ fn one(lower: &mut Lower<'_>, mut reader: Reader<'_>, apps: &[ReadApp<'_>], befo
     let (app_item, tool_item, at) = (reader.required("app"), reader.required("tool"), reader.required("at"));
     let tool = tool_item.string();
     let Some(entry) = tool.and_then(|name| known(lower, &tool_item, name)) else {
-        // Without it nobody knows which settings there are.
+        // The other keys cannot be validated without a known tool.
         reader.abandon();
         return None;
     };

@@ -1,4 +1,4 @@
-//! Records of `[app.NAME.rollout]`, one for each kind of workload.
+//! Setting definitions for `[app.NAME.rollout]`, for each kind of workload.
 
 use super::record::{count, setting, span, table};
 use super::section::Section;
@@ -6,7 +6,7 @@ use crate::config::{Kind, Setting};
 
 const APPS: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 
-/// `rollout` of a Deployment.
+/// The update strategy settings of a Deployment.
 pub(super) static ROLLOUT: Section = Section {
     entry: &table("rollout", "How the Deployment replaces its pods.", &ROLLOUT_SETTINGS, &[APPS]),
     optionals: &[],
@@ -45,7 +45,7 @@ static ROLLOUT_SETTINGS: [Setting; 6] = [
     IMAGE,
 ];
 
-/// `rollout` of a StatefulSet.
+/// The update strategy settings of a StatefulSet.
 pub(super) static STATEFUL_ROLLOUT: Section = Section {
     entry: &table("stateful-rollout", "How the StatefulSet replaces its pods.", &STATEFUL_SETTINGS, &[APPS]),
     optionals: &[],
@@ -63,7 +63,7 @@ static STATEFUL_SETTINGS: [Setting; 4] = [
     IMAGE,
 ];
 
-/// `rollout` of a DaemonSet.
+/// The update strategy settings of a DaemonSet.
 pub(super) static DAEMON_ROLLOUT: Section = Section {
     entry: &table("daemon-rollout", "How the DaemonSet replaces its pods.", &DAEMON_SETTINGS, &[APPS]),
     optionals: &[],

@@ -1,4 +1,4 @@
-//! The JSON Schema (draft-07) of a whole scenario, from the same records that read it.
+//! The JSON Schema (draft-07) of a scenario file, generated from the setting definitions that the parser uses.
 
 use serde_json::{Map, Value as Json, json};
 
@@ -21,9 +21,9 @@ use crate::fault::{Aim, CATALOG as FAULTS};
 use crate::strategy::CATALOG as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
 
-/// A name as Kubernetes takes it.
+/// The pattern of a DNS label, as used for Kubernetes object names.
 const LABEL: &str = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$";
-/// A version of Kubernetes or etcd.
+/// The pattern of a Kubernetes or etcd version.
 pub(super) const VERSION: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
 
 /// The JSON Schema of a scenario.
@@ -71,7 +71,7 @@ pub(super) fn closed(properties: Json, required: &[&str]) -> Json {
     json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
 }
 
-/// The properties of an entry's settings.
+/// The JSON Schema `properties` of an entry's settings.
 pub(super) fn properties(entry: &Entry) -> Map<String, Json> {
     match entry_schema(entry) {
         Json::Object(mut fields) => match fields.remove("properties") {
@@ -82,7 +82,7 @@ pub(super) fn properties(entry: &Entry) -> Map<String, Json> {
     }
 }
 
-/// A section's table, with further properties.
+/// The JSON Schema of a table with the settings of `section` and the additional properties `more`.
 fn section(section: &Section, more: &[(&str, Json)], required: &[&str]) -> Json {
     let mut all = properties(section.entry);
     for optional in section.optionals {
@@ -111,13 +111,13 @@ fn section(section: &Section, more: &[(&str, Json)], required: &[&str]) -> Json 
     schema
 }
 
-/// A preset's name, a table with the keys that differ from it, or one of `others`. If `none` is among those, it is the
-/// default; otherwise the first preset is.
+/// The JSON Schema of a preset key: a preset name, a table that overrides a preset, or one of `others`. The default is
+/// `none` if that is in `others`, or else the first preset.
 fn presets(presets: &Presets, others: &[&str]) -> Json {
     let names: Vec<&str> = presets.all.iter().map(|preset| preset.entry.name).collect();
     let name = json!({ "type": "string", "enum": names, "default": names[0] });
     let mut table = section(presets.all[0], &[("preset", name)], &[]);
-    // Other presets have other defaults.
+    // Remove the defaults, because they differ between presets.
     if let Some(properties) = table.get_mut("properties").and_then(Json::as_object_mut) {
         for schema in properties.values_mut().filter_map(Json::as_object_mut) {
             schema.remove("default");
@@ -128,12 +128,12 @@ fn presets(presets: &Presets, others: &[&str]) -> Json {
     or_word(&[&names, others].concat(), table)
 }
 
-/// One of these words, or a table. A text is held to the words and a table to its keys, so that an editor can say which
-/// key is wrong: of two alternatives it could only say that neither fits.
+/// A schema that accepts one of `words` or a table. It branches on the value's type so that an editor can name the
+/// wrong key; with plain alternatives, it could only report that neither matches.
 fn or_word(words: &[&str], mut table: Json) -> Json {
     let keys = table.as_object_mut().and_then(|table| table.remove("oneOf"));
     set(&mut table, "type", json!(["string", "object"]));
-    // For editors, which find here what they offer; a table fits the other one.
+    // Editors take their completions from `anyOf`. The empty schema lets a table pass.
     set(&mut table, "anyOf", json!([{ "enum": words }, {}]));
     set(&mut table, "if", json!({ "type": "string" }));
     set(&mut table, "then", json!({ "enum": words }));
@@ -143,7 +143,7 @@ fn or_word(words: &[&str], mut table: Json) -> Json {
     table
 }
 
-/// As clusters and their vendors write it: `1.33`, `v1.33.4`, `1.33.5-eks-113cf36`.
+/// The JSON Schema of a version such as `1.33`, `v1.33.4` or `1.33.5-eks-113cf36`.
 fn version() -> Json {
     json!({ "type": "string", "pattern": VERSION })
 }
@@ -252,7 +252,7 @@ fn app() -> Json {
     schema
 }
 
-/// The kind of an app decides which keys its rollout has; see [`by_name`]. A Deployment need not be called one.
+/// Selects the schema of `rollout` by the workload's `kind`, which defaults to Deployment; see [`by_name`].
 fn rollout_by_kind() -> Map<String, Json> {
     let held = |at: usize| {
         let place = format!("#/properties/app/additionalProperties/properties/rollout/anyOf/{at}");
@@ -283,11 +283,12 @@ fn group() -> Json {
     )
 }
 
-/// A table whose other keys depend on the name that it gives under `key`; it stands at `place` in the schema.
+/// The schema of a table whose allowed keys depend on the value of `key`. `place` is its JSON Pointer in the root
+/// schema.
 ///
-/// That name alone decides what the table is held to, so that an editor can say which key is wrong. Of alternatives it
-/// could only say that none of them fits. They are listed all the same, with one that everything fits: editors find
-/// there what they offer while somebody types.
+/// Validation branches on that value, so that an editor can name the wrong key instead of reporting that no alternative
+/// matches. `anyOf` still lists the alternatives, plus one that matches anything, because editors use it for
+/// completion.
 fn by_name(key: &str, place: &str, all: impl Iterator<Item = Json>) -> Json {
     let name = |schema: &Json| schema["properties"][key]["const"].clone();
     let mut all: Vec<Json> = all.collect();
@@ -308,7 +309,7 @@ fn by_name(key: &str, place: &str, all: impl Iterator<Item = Json>) -> Json {
     schema
 }
 
-/// What a table is held to if `key` gives this name, and what otherwise.
+/// Builds `if`/`then`/`else` keywords that branch on whether `key` equals `name`.
 fn where_named(key: &str, name: &Json, then: Json, otherwise: Json) -> Map<String, Json> {
     let chosen = json!({ "properties": { key: { "const": name } }, "required": [key] });
     [("if", chosen), ("then", then), ("else", otherwise)]
@@ -317,7 +318,7 @@ fn where_named(key: &str, name: &Json, then: Json, otherwise: Json) -> Map<Strin
         .collect()
 }
 
-/// One alternative for each name, each with its own settings.
+/// The JSON Schema of `[strategy]`, with one alternative per strategy.
 fn strategy() -> Json {
     let all = STRATEGIES.iter().map(|strategy| {
         let mut all = properties(strategy.entry);
@@ -358,7 +359,7 @@ fn webhook() -> Json {
     section(&WEBHOOK, &more, &["name", "app", "rules"])
 }
 
-/// One alternative for each tool, each with its own settings.
+/// The JSON Schema of `[[rollout]]`, with one alternative per delivery tool.
 fn rollout() -> Json {
     let all = DELIVERIES.iter().map(|tool| {
         let mut all = properties(tool.entry);

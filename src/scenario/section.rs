@@ -1,25 +1,25 @@
-//! A table of a scenario as one record: its settings, those among them that a word can switch off, and presets.
+//! Definitions and parsed values of scenario tables: regular settings, optional settings and presets.
 
 use super::cloud::Unsaid;
 use crate::config::{Diagnostics, Entry, Item, Place, Problem, Reader, Table, Values, code, nearest, resolved};
 
-/// A table of a scenario.
+/// The definition of a scenario table's settings.
 #[derive(Debug)]
 pub(super) struct Section {
     /// Settings that always have a value.
     pub(super) entry: &'static Entry,
-    /// Settings that can have none.
+    /// Settings that a keyword such as `none` can leave without a value.
     pub(super) optionals: &'static [&'static Optional],
 }
 
-/// A setting that can have no value, said by a word: `restart = "never"`.
+/// A setting that a keyword can leave without a value, as in `restart = "never"`.
 #[derive(Debug)]
 pub(super) struct Optional {
-    /// A record of this one setting.
+    /// The definition, as an entry with a single setting.
     pub(super) entry: Entry,
-    /// The word.
+    /// The keyword that means "no value", such as `none` or `never`.
     pub(super) word: &'static str,
-    /// Whether the word holds when the key is absent.
+    /// Whether an omitted key means "no value" instead of the setting's default.
     pub(super) absent: bool,
 }
 
@@ -27,7 +27,7 @@ impl Optional {
     /// Placeholder for the description of `entry`. Users see the description of the setting inside it instead.
     pub(super) const ABOUT: &str = "A table of the scenario file that holds a single optional setting.";
 
-    /// The key.
+    /// The setting's key in the scenario table.
     pub(super) fn key(&self) -> &'static str {
         self.entry.settings.first().map_or("", |setting| setting.key)
     }
@@ -36,7 +36,7 @@ impl Optional {
         self.entry.settings.first().map_or("", |setting| setting.source)
     }
 
-    /// The value; `None` when the word holds.
+    /// Reads the setting. The result has no value if the keyword is given or is the default.
     pub(super) fn read(&'static self, reader: &mut Reader<'_>) -> OptionalField {
         let item = reader.optional(self.key());
         if !item.is_given() && self.absent {
@@ -50,17 +50,17 @@ impl Optional {
     }
 }
 
-/// The value of a setting that can have none.
+/// The parsed value of an optional setting.
 #[derive(Clone, Debug)]
 pub(super) struct OptionalField {
     optional: &'static Optional,
-    /// `None`: the word holds.
+    /// `None` if the setting is turned off by its keyword, explicitly or by default.
     pub(super) values: Option<Values>,
     given: Option<Place>,
 }
 
 impl OptionalField {
-    /// As a line of TOML.
+    /// Formats the setting as a line of TOML, with its source if it is a default.
     pub(super) fn line(&self) -> String {
         match (&self.values, self.given) {
             (Some(values), _) => resolved(values).concat(),
@@ -72,35 +72,35 @@ impl OptionalField {
     }
 }
 
-/// The values of a table's settings.
+/// The parsed values of a table's settings.
 #[derive(Clone, Debug)]
 pub(super) struct Fields {
-    /// Those that always have one.
+    /// The values of the settings that are not optional.
     pub(super) values: Values,
     optionals: Vec<OptionalField>,
 }
 
 impl Fields {
-    /// Reads every setting; the caller finishes the reader.
+    /// Reads every setting of `section`. The caller must finish the reader.
     pub(super) fn read(section: &'static Section, reader: &mut Reader<'_>) -> Fields {
         let values = crate::config::read(section.entry, reader);
         let optionals = section.optionals.iter().map(|optional| optional.read(reader)).collect();
         Fields { values, optionals }
     }
 
-    /// The table within an item; all defaults when it is absent or no table.
+    /// Reads the table in `item`, or returns the defaults if `item` is absent or not a table.
     pub(super) fn within(section: &'static Section, item: &Item<'_>) -> Fields {
         item.table().map_or_else(|| Fields::defaults(section), |reader| Fields::whole(section, reader))
     }
 
-    /// A table that has nothing else in it.
+    /// Reads a table that has only the settings of `section`, and reports any other key.
     pub(super) fn whole(section: &'static Section, mut reader: Reader<'_>) -> Fields {
         let fields = Fields::read(section, &mut reader);
         reader.finish();
         fields
     }
 
-    /// All defaults.
+    /// The default value of every setting in `section`.
     pub(super) fn defaults(section: &'static Section) -> Fields {
         let (table, problems) = (Table::empty(Place::Nowhere), Diagnostics::new());
         let mut reader = Reader::new(&table, &problems);
@@ -109,20 +109,20 @@ impl Fields {
         fields
     }
 
-    /// The setting that can have none; `None` when it has none.
+    /// The value of the optional setting `key`, or `None` if it is turned off.
     pub(super) fn optional(&self, key: &str) -> Option<&Values> {
         let field = self.optionals.iter().find(|field| field.optional.key() == key);
         debug_assert!(field.is_some(), "`{}` declares no optional setting `{key}`", self.values.entry().name);
         field.and_then(|field| field.values.as_ref())
     }
 
-    /// Where the scenario gives this key.
+    /// The location of `key`, or `None` if the scenario does not set it.
     pub(super) fn given(&self, key: &str) -> Option<Place> {
         let optional = self.optionals.iter().find(|field| field.optional.key() == key);
         optional.map_or_else(|| self.values.given(key), |field| field.given)
     }
 
-    /// Each setting as a line of TOML, defaults with their source.
+    /// Formats each setting as a line of TOML, with a source comment on each default.
     pub(super) fn lines(&self) -> Vec<String> {
         let mut lines = resolved(&self.values);
         lines.extend(self.optionals.iter().map(OptionalField::line));
@@ -130,23 +130,23 @@ impl Fields {
     }
 }
 
-/// Tables of the same keys with different defaults, one of which is chosen by name.
+/// Named sets of defaults for the same table, such as the load balancer types.
 #[derive(Debug)]
 pub(super) struct Presets {
-    /// What they are presets of, for the manual.
+    /// A description of the table, for the reference documentation.
     pub(super) about: &'static str,
-    /// The presets; the first holds unless another is named.
+    /// The presets. The first is the default.
     pub(super) all: &'static [&'static Section],
-    /// Why the first holds.
+    /// The source cited for the default preset.
     pub(super) source: &'static str,
 }
 
-/// A preset's values, some of them perhaps changed.
+/// The selected preset and its values, including any that the scenario overrides.
 #[derive(Clone, Debug)]
 pub(super) struct Chosen {
     /// The preset's name.
     pub(super) preset: &'static str,
-    /// The values.
+    /// The preset's values, with the scenario's overrides applied.
     pub(super) fields: Fields,
     named: bool,
     source: &'static str,
@@ -158,7 +158,7 @@ impl Presets {
         self.read_or(item, None)
     }
 
-    /// The same, where another preset than the first holds unless one is named.
+    /// Reads a preset name or table. If given, `unsaid` replaces the first preset as the default.
     pub(super) fn read_or(&'static self, item: &Item<'_>, unsaid: Option<Unsaid>) -> Chosen {
         let find = |name| self.all.iter().copied().find(|section| section.entry.name == name);
         let other = unsaid.and_then(|(name, source)| Some((find(name)?, source)));
@@ -190,12 +190,12 @@ impl Presets {
 }
 
 impl Chosen {
-    /// Whether the scenario names no preset.
+    /// Whether this preset is the default because the scenario names none.
     pub(super) const fn is_unsaid(&self) -> bool {
         !self.named
     }
 
-    /// The lines of its table.
+    /// Formats the preset name and all settings as lines of TOML.
     pub(super) fn lines(&self) -> Vec<String> {
         let comment = if self.named { String::new() } else { format!("  # default: {}", self.source) };
         let mut lines = vec![format!("preset = \"{}\"{comment}", self.preset)];
@@ -204,7 +204,7 @@ impl Chosen {
     }
 }
 
-/// A reference by name to one of `known`; what is wrong is reported with the nearest name.
+/// Returns the index of `name` in `known`, or reports an error that suggests the closest name.
 pub(super) fn reference<'n>(
     problems: &Diagnostics,
     item: &Item<'_>,
@@ -213,7 +213,7 @@ pub(super) fn reference<'n>(
     known: impl Iterator<Item = &'n str> + Clone,
 ) -> Option<usize> {
     let found = known.clone().position(|candidate| candidate == name);
-    // What has a name that cannot be read may be the one that is meant.
+    // An empty known name failed to parse and may be the intended one, so avoid a follow-on error.
     if found.is_none() && !known.clone().any(str::is_empty) {
         let message = format!("`{}`: there is no {what} `{name}`", item.path());
         let help = match nearest(name, known.clone()) {

@@ -1,14 +1,14 @@
-//! Presets of load balancers in front of a Service.
+//! Presets for the load balancer of a Service.
 //!
-//! Numbers that a controller asks the cloud for are read in that controller's source. How fast a cloud acts on them is in
-//! no source: it is measured by reports where there are some, and an estimate elsewhere.
+//! Values that a controller configures come from that controller's source code. How quickly a cloud applies changes is
+//! not documented, so those delays come from published measurements where available, and are estimates otherwise.
 
 use super::balancer_records::{ELB_RETRY, NLB_RETRY, Retry, retry};
 use super::record::{count, dist, estimate, flag, period, setting, span, table};
 use super::section::{Presets, Section};
 use crate::config::{Kind, Setting};
 
-/// `[app.NAME.load_balancer]`.
+/// The presets for `[app.NAME.load_balancer]`.
 pub(super) static SERVICE_BALANCERS: Presets = Presets {
     about: "The cloud load balancer of a Service of type LoadBalancer, or of an Ingress that the cloud provider \
          implements.",
@@ -16,7 +16,7 @@ pub(super) static SERVICE_BALANCERS: Presets = Presets {
     source: "kubernetes cloud-provider aws.go: a Classic ELB unless an annotation selects another type",
 };
 
-/// What differs between them, as TOML.
+/// The defaults of one Service load balancer preset, as TOML values, and their sources.
 struct Service {
     source: &'static str,
     policy: &'static str,
@@ -30,7 +30,7 @@ struct Service {
     readiness_gate: (&'static str, &'static str),
 }
 
-/// Its health checks.
+/// A load balancer's health check defaults, as TOML values.
 struct Checks {
     interval: &'static str,
     timeout: &'static str,
@@ -38,7 +38,7 @@ struct Checks {
     healthy: &'static str,
 }
 
-/// How fast the cloud acts.
+/// How long a load balancer takes to apply health and registration changes, as TOML values.
 struct Lags {
     source: &'static str,
     propagation: &'static str,
@@ -46,7 +46,8 @@ struct Lags {
     registration: &'static str,
 }
 
-/// What becomes of connections to a target that leaves.
+/// How a load balancer treats open connections to a deregistered or unhealthy target. Pairs are a default and its
+/// source.
 struct Leaving {
     deregistered: (&'static str, &'static str),
     draining: &'static str,

@@ -1,30 +1,29 @@
-//! The scenarios that come with the program: the files of `scenarios/`, by name, for whoever has no clone at hand.
+//! The built-in scenarios: the files in `scenarios/`, embedded so that they are available without the repository.
 
 use crate::config::{Diagnostics, Sources, ValueKind, nearest, parse};
 
-/// A scenario that comes with the program.
+/// A built-in scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shipped {
-    /// Its path below `scenarios/`, without `.toml`: `book-ch18`, `flaws/no-pre-stop`.
+    /// The path below `scenarios/`, without `.toml`, such as `book-ch18` or `flaws/no-pre-stop`.
     pub name: &'static str,
-    /// The file.
+    /// The scenario's TOML text.
     pub text: &'static str,
 }
 
 impl Shipped {
-    /// The last part of its name.
+    /// The name without its directory.
     pub fn short(&self) -> &'static str {
         self.name.rsplit('/').next().unwrap_or(self.name)
     }
 
-    /// The question it asks.
+    /// The scenario's short description, from its `about` key.
     pub fn about(&self) -> String {
         about(self.text).unwrap_or_default()
     }
 }
 
-/// The question that a scenario's text asks, found without working out all that the text means; none where it is no
-/// scenario.
+/// Extracts the `about` key from TOML text without validating the scenario. `None` if the text has no `schema` key.
 pub fn about(text: &str) -> Option<String> {
     let mut sources = Sources::new();
     let id = sources.add("", text);
@@ -36,7 +35,7 @@ pub fn about(text: &str) -> Option<String> {
     }
 }
 
-/// The scenario of this name. The last part is enough where only one has it; its path in the repository is a name, too.
+/// Looks up a built-in scenario by its name, its path in the repository, or its short name if that is unique.
 pub fn find(name: &str) -> Option<&'static Shipped> {
     let name = bare(name);
     let mut short = ALL.iter().filter(|one| one.short() == name);
@@ -44,26 +43,26 @@ pub fn find(name: &str) -> Option<&'static Shipped> {
     ALL.iter().find(|one| one.name == name).or(only)
 }
 
-/// The name that was probably meant by one that no scenario has.
+/// The built-in scenario name closest to a misspelled one.
 pub fn meant(name: &str) -> Option<&'static str> {
     let names = ALL.iter().flat_map(|one| [one.name, one.short()]);
     nearest(bare(name), names.filter(|name| find(name).is_some()))
 }
 
-/// `flaws/no-pre-stop` for `scenarios/flaws/no-pre-stop.toml`.
+/// Strips the `scenarios/` prefix and the `.toml` suffix, if present.
 fn bare(name: &str) -> &str {
     let name = name.strip_prefix("scenarios/").unwrap_or(name);
     name.strip_suffix(".toml").unwrap_or(name)
 }
 
-/// The list of names with their files.
+/// Builds the list of built-in scenarios by embedding `scenarios/NAME.toml` for each name.
 macro_rules! files {
     ($($name:literal,)*) => {
         &[$(Shipped { name: $name, text: include_str!(concat!("../../scenarios/", $name, ".toml")) },)*]
     };
 }
 
-/// All of them. A file of `scenarios/` that is not here fails a test.
+/// All built-in scenarios. A test fails if a scenario in `scenarios/` is missing from this list.
 pub static ALL: &[Shipped] = files![
     "book-ch18",
     "book-ch18-external",

@@ -1,4 +1,4 @@
-//! Tests of the scenarios that come with the program.
+//! Tests of the built-in scenarios and the scenario JSON Schema.
 
 use std::path::PathBuf;
 
@@ -26,7 +26,7 @@ fn sound(name: &str, overrides: &[&str]) -> Scenario {
     read(name, overrides, None).unwrap_or_else(|refused| panic!("{name}: {refused}"))
 }
 
-/// A file as JSON, for the schema.
+/// Converts TOML to JSON, for validation against the schema.
 fn as_json(text: &str) -> Json {
     toml::from_str::<toml::Value>(text).ok().and_then(|value| serde_json::to_value(value).ok()).expect("sound TOML")
 }
@@ -52,7 +52,7 @@ fn every_shipped_scenario_is_in_the_list_and_loads_without_a_warning() {
     assert_eq!(found, listed, "the list in src/scenario/shipped.rs lacks a file of scenarios/");
     for name in names() {
         let scenario = sound(name, &[]);
-        // A planted flaw may be one that a look at the file already finds.
+        // A scenario with a deliberate flaw may already get a warning when it is loaded.
         let planted = name.starts_with("flaws/") && !name.ends_with("-repaired");
         assert!(planted || scenario.warnings.is_empty(), "{name}: {}", scenario.warnings);
         assert_eq!(scenario.name, name.rsplit('/').next().unwrap_or(name));
@@ -187,7 +187,7 @@ fn the_book_is_what_the_chapter_says() {
     assert_eq!((spec.horizon, spec.tail), (Span::mins(24 * 60), Span::mins(1)));
 }
 
-/// The first app of the book with these overrides.
+/// The first workload and the PodDisruptionBudgets of scenario `book-ch18` with these overrides.
 fn web(overrides: &[&str]) -> (AppSpec, Vec<BudgetSpec>) {
     let spec = sound("book-ch18", overrides).spec;
     (spec.apps.iter().next().cloned().expect("the app"), spec.budgets.clone())
@@ -273,7 +273,7 @@ fn the_schema_flags_misspelt_keys_and_wrong_values_wherever_they_stand() {
     }
 }
 
-/// What editors show, whose checker is the same.
+/// Uses a standard JSON Schema validator, to check the messages that editors show.
 #[test]
 fn the_schema_names_the_wrong_key_where_a_name_decides_which_there_are() {
     let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
@@ -320,7 +320,8 @@ fn the_schema_takes_versions_as_the_reader_does() {
     }
 }
 
-/// What of the value the schema forbids, for the keywords of draft-07 that ours uses; `root` is the whole schema.
+/// Validates `value` against `schema` and describes the first violation. Supports only the draft-07 keywords that the
+/// scenario schema uses. `root` is the whole schema, for `$ref`.
 fn mismatch(root: &Json, schema: &Json, value: &Json) -> Option<String> {
     let fields = schema.as_object()?;
     fields.iter().find_map(|(keyword, wanted)| {
@@ -389,7 +390,7 @@ fn has_type(wanted: &Json, value: &Json) -> bool {
     }
 }
 
-/// The few patterns that the schema uses, decided by the readers that they stand for.
+/// Evaluates the schema's few regex patterns by calling the parser that each one describes.
 fn matches_pattern(pattern: &str, text: &str) -> bool {
     use crate::config::quantity;
     match pattern {

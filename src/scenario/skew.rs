@@ -1,4 +1,4 @@
-//! Rejects a plan that would leave a kubelet too far behind the API server.
+//! Rejects an upgrade that would leave a kubelet further behind the API server than the version skew policy allows.
 
 use super::checks::Given;
 use crate::base::Version;
@@ -6,7 +6,7 @@ use crate::config::{Diagnostics, Problem, code};
 use crate::strategy::Target;
 use crate::strategy::skew::SkewPolicy;
 
-/// Reports the oldest such node of each pool.
+/// Reports the oldest kubelet of each pool that the control-plane upgrade would put outside the allowed version skew.
 pub(super) fn report(given: &Given<'_, '_>, problems: &Diagnostics) {
     let plane = &given.spec.control_plane;
     if given.strategy.entry.target == Target::Ignored || plane.to.minor <= plane.from.minor {

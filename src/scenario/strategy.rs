@@ -1,4 +1,4 @@
-//! `[strategy]`: which strategy, with which settings; and `--strategy`, which replaces it.
+//! `[strategy]`: the upgrade strategy and its settings. Also applies `--strategy`, which replaces it.
 
 use super::hops::{self, Hops};
 use super::lower::{Lower, quoted};
@@ -17,34 +17,34 @@ use crate::strategy::start::START;
 use crate::strategy::{Actor, Hops as Walk, own_plan};
 use crate::world::messages::reported::Goal;
 
-/// The strategy of a scenario.
+/// A scenario's upgrade strategy and its settings.
 #[derive(Clone, Debug)]
 pub struct Chosen {
-    /// Its entry in the catalogue, which builds the actor.
+    /// The catalogue entry that builds the strategy's actor.
     pub entry: &'static StrategyEntry,
-    /// Its settings.
+    /// The strategy's settings.
     pub values: Values,
-    /// The user's own plan, where the strategy is one.
+    /// The custom upgrade plan, if the strategy is `plan`.
     pub plan: Option<Plan>,
-    /// How it walks several minors.
+    /// The intermediate versions requested for an upgrade across several minor versions.
     pub hops: Hops,
-    /// Where each hop goes; none where there is one.
+    /// The target versions of each upgrade step. Empty if there is only one step.
     pub goals: Vec<Goal>,
 }
 
 impl Chosen {
-    /// A strategy with its defaults, which walks no hops.
+    /// A strategy with default settings and no intermediate versions.
     pub fn plain(entry: &'static StrategyEntry) -> Chosen {
         let (hops, goals) = (Hops::default(), Vec::new());
         Chosen { entry, values: entry.entry.defaults(), plan: None, hops, goals }
     }
 
-    /// Its name.
+    /// The strategy's name, such as `kubeadm`.
     pub fn name(&self) -> &'static str {
         self.entry.entry.name
     }
 
-    /// From when on its time is counted: its setting `start`; a strategy that has none begins at once.
+    /// When the upgrade begins, from the start of the run: the `start` setting, or zero if the strategy has none.
     pub fn start(&self) -> Span {
         let has = self.entry.entry.settings.iter().any(|setting| setting.key == START.key);
         if has { self.values.span(START.key) } else { Span::ZERO }
@@ -64,20 +64,20 @@ impl Chosen {
         }
     }
 
-    /// Repeats an actor for each version on the way.
+    /// Wraps an actor so that it runs once for each step of an upgrade across several minor versions.
     pub(super) fn for_each_goal(&self, actor: Box<dyn Actor>) -> Box<dyn Actor> {
         if self.goals.is_empty() { actor } else { Box::new(Walk::new(actor, self.goals.clone())) }
     }
 }
 
-/// Reads the table.
+/// Reads `[strategy]`. After an error, returns the first built-in strategy as a placeholder.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, pools: &[ReadPool]) -> Chosen {
     let first = || Chosen::plain(CATALOG[0]);
     let Some(mut reader) = item.table() else { return first() };
     let name_item = reader.required("name");
     let name = name_item.string();
     let Some(entry) = name.and_then(|name| known(lower, name_item.place(), name)) else {
-        // Without it nobody knows which settings there are.
+        // The other keys cannot be validated without a known strategy.
         reader.abandon();
         return first();
     };
@@ -98,7 +98,7 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, pools: &[ReadPool]) -
     Chosen { entry, values, plan, hops, goals: Vec::new() }
 }
 
-/// The key of an own plan's stages.
+/// The key that holds the stages of a custom upgrade plan.
 const STAGES: &str = "stage";
 
 pub(super) fn known(lower: &Lower<'_>, place: Place, name: &str) -> Option<&'static StrategyEntry> {
@@ -119,8 +119,8 @@ pub(super) fn known(lower: &Lower<'_>, place: Place, name: &str) -> Option<&'sta
     }
 }
 
-/// Puts another strategy in place of the file's: its settings stay where the new one has them, too; the others are
-/// dropped, and a warning says so.
+/// Replaces the scenario's strategy with `name`. Keeps the settings that the new strategy also has, and drops the
+/// others with a warning.
 pub(super) fn replace(root: &mut Table, name: &str, own: &Own, (sources, problems): (&mut Sources, &Diagnostics)) {
     let argument = format!("strategy.name={}", quoted(name));
     let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };
@@ -146,7 +146,7 @@ pub(super) fn replace(root: &mut Table, name: &str, own: &Own, (sources, problem
 }
 
 /// Drops, with a warning, the values that were written for the table's strategy and that `new` would reject. A value
-/// from another source than the strategy's name, such as `--set`, is meant for `new` and stays.
+/// from a different source than the strategy's name, such as `--set`, is meant for `new` and stays.
 fn drop_rejected(table: &mut Table, new: &'static Entry, problems: &Diagnostics) {
     let source = |place: Place| if let Place::At(source, _) = place { Some(source) } else { None };
     let own_source = table.get("name").and_then(|name| source(name.place));
@@ -163,8 +163,7 @@ fn drop_rejected(table: &mut Table, new: &'static Entry, problems: &Diagnostics)
     }
 }
 
-/// Whether a key is a setting of other strategies only. One that no strategy has is a mistake, and left for the
-/// reader to report.
+/// Whether `key` is a setting of other strategies only. A key that no strategy has is left for the parser to report.
 fn is_foreign(key: &str, own: &Entry, all: &[&Entry]) -> bool {
     let has = |entry: &Entry| entry.settings.iter().any(|setting| setting.key == key);
     let foreign = all.iter().any(|entry| has(entry)) || key == STAGES;

@@ -1,4 +1,4 @@
-//! Tests of reading: mistakes with their places, overrides, faults, checks.
+//! Tests of scenario parsing: error messages and locations, overrides, faults and validation.
 
 use super::*;
 use crate::base::{Span, Time};
@@ -8,7 +8,7 @@ use crate::world::ids::{AppId, MasterId, PoolId};
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::{BudgetRule, Connections, Place, Spread};
 
-/// The least that a scenario needs, with room for more.
+/// A minimal valid scenario. It ends inside `[app.web]`, so that tests can append keys and tables.
 const LEAST: &str = "\
 schema = 1
 [cluster]
@@ -360,7 +360,7 @@ fn a_bound_on_losses_alone_leaves_exposure_free_and_one_on_exposure_changes_noth
     assert_eq!(again.objective, exposed.objective);
 }
 
-/// One fault, as TOML lines.
+/// A `[[fault]]` table with these lines.
 fn fault(lines: &str) -> String {
     format!("[[fault]]\n{lines}")
 }

@@ -14,7 +14,7 @@ use crate::config::{Diagnostics, Item, Problem, Reader, Values, code};
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{AppSpec, Arrivals, Connections, GroupSpec, Place, RateStep, ServiceKind, Settling, Wave};
 
-/// All groups of all apps, in the order of apps, then of the text.
+/// Reads the client groups of all workloads, in workload order and then in file order.
 pub(super) fn groups(lower: &mut Lower<'_>, apps: &[ReadApp<'_>], pools: &[ReadPool]) -> Vec<GroupSpec> {
     let mut groups = Vec::new();
     let ids = &apps.iter().enumerate().map(|(index, app)| (app.spec.name.as_str(), AppId::from_index(index))).collect();
@@ -35,7 +35,7 @@ pub(super) fn groups(lower: &mut Lower<'_>, apps: &[ReadApp<'_>], pools: &[ReadP
     groups
 }
 
-/// What a group's table may refer to.
+/// The workload that a client group sends to, and the workloads and node pools that its table may name.
 struct Known<'k, 'a> {
     app: AppId,
     apps: &'k [ReadApp<'a>],
@@ -104,8 +104,8 @@ fn connections(values: &Values) -> Connections {
     }
 }
 
-/// What an app sees of its clients' connections. A load balancer that reads requests gives each of them a target, over
-/// connections of its own: to the app's pods each is as good as new. Streams stay where they were opened.
+/// The connection mode that the workload sees. A layer 7 load balancer picks a target per request, so external
+/// keep-alive clients behave like new connections. Streams stay on their pod.
 fn as_sent_on(connections: Connections, place: Place, asked: &AppSpec) -> Connections {
     let per_request = asked.balancer.as_ref().is_some_and(|balancer| balancer.per_request);
     match connections {
@@ -118,7 +118,7 @@ fn as_sent_on(connections: Connections, place: Place, asked: &AppSpec) -> Connec
     }
 }
 
-/// The app whose pods stand in between.
+/// Reads `via`: the workload that proxies the requests, such as an ingress controller.
 fn via(lower: &mut Lower<'_>, item: &Item<'_>, known: &Known<'_, '_>) -> Option<AppId> {
     let name = item.string()?;
     lower.page.line(&format!("via = {}", quoted(name)));
@@ -136,7 +136,7 @@ fn via(lower: &mut Lower<'_>, item: &Item<'_>, known: &Known<'_, '_>) -> Option<
     Some(via)
 }
 
-/// Where clients stand: `pool:NAME`, `app:NAME` or `outside`.
+/// Reads `from`, which says where the clients run: `pool:NAME`, `app:NAME` or `outside`.
 fn place(lower: &mut Lower<'_>, item: &Item<'_>, via: Option<AppId>, known: &Known<'_, '_>) -> Option<Place> {
     let text = item.string()?;
     lower.page.line(&format!("from = {}", quoted(text)));

@@ -1,10 +1,10 @@
-//! Setting records of `[app.NAME.traffic.NAME]`, a group of clients.
+//! Setting definitions for `[app.NAME.traffic.NAME]`, a group of clients.
 
 use super::record::{count, flag, period, setting, span, table};
 use super::section::{Optional, Section};
 use crate::config::{Kind, Setting};
 
-/// `[app.NAME.traffic.NAME]`, its place, steps and wave aside.
+/// The settings of `[app.NAME.traffic.NAME]`, except `from`, `via`, `steps` and `wave`.
 pub(super) static GROUP: Section = Section {
     entry: &table(
         "traffic",
@@ -105,7 +105,7 @@ static RETRY_BUDGET_SETTING: [Setting; 1] = [setting(
     "Envoy: budget_percent 20",
 )];
 
-/// `wave` of a group.
+/// The settings of a client group's `wave`: a periodic variation of its request rate.
 pub(super) static WAVE: Section = Section {
     entry: &table(
         "wave",

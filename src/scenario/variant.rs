@@ -9,7 +9,7 @@ use super::strategy;
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Item, Key, Override, Place, Problem, Table, Value, ValueKind, code};
 
-/// The key of the array in a scenario.
+/// The top-level key of the `[[variant]]` array.
 pub(super) const VARIANT: &str = "variant";
 /// The maximum length of a variant's name, in characters.
 const NAME_MAX: usize = 80;
@@ -19,22 +19,22 @@ const FIXED_KEYS: [&str; 2] = ["schema", VARIANT];
 /// One `[[variant]]` table.
 pub(super) struct Named {
     pub(super) name: String,
-    /// The strategy that it selects, and where.
+    /// The strategy that the variant selects, and the location of its name.
     pub(super) strategy: Option<(String, Place)>,
-    /// Every other key that it sets.
+    /// Every other key that the variant sets.
     pub(super) changes: Vec<Change>,
 }
 
 /// One key that a variant sets.
 pub(super) struct Change {
     pub(super) apply: Override,
-    /// As `path=value`.
+    /// The change as `path=value`.
     pub(super) text: String,
     /// The location of the key's last segment.
     pub(super) place: Place,
 }
 
-/// Checks the names. The other keys are checked when a variant is built.
+/// Validates the `[[variant]]` names and strategies. The other keys are validated when a variant is built.
 pub(super) fn check(lower: &mut Lower<'_>, item: &Item<'_>) {
     lower.page.given(VARIANT, item);
     let mut seen: BTreeMap<&str, Place> = BTreeMap::new();
@@ -111,7 +111,7 @@ fn flatten<'t>(table: &'t Table, parents: &[&'t Key], visit: &mut impl FnMut(&[&
     }
 }
 
-/// The JSON Schema of the array.
+/// The JSON Schema of `[[variant]]`.
 pub(super) fn schema() -> Json {
     let name = json!({
         "type": "string",

@@ -1,4 +1,4 @@
-//! `[[webhook]]`: admission webhooks, whose backends are pods of an app.
+//! `[[webhook]]`: admission webhooks that are served by the pods of a workload.
 
 use super::app::ReadApp;
 use super::lower::{Lower, quoted};
@@ -10,7 +10,7 @@ use crate::config::{Item, Kind, Problem, Reader, Setting, code};
 use crate::world::ids::AppId;
 use crate::world::spec::{WebhookRule, WebhookSpec};
 
-/// `[[webhook]]`, its name, app, rules and exemptions excepted.
+/// The settings of `[[webhook]]`, except `name`, `app`, `rules` and `exempt`.
 pub(super) static WEBHOOK: Section = Section {
     entry: &table(
         "webhook",
@@ -47,7 +47,7 @@ static WEBHOOK_SETTINGS: [Setting; 3] = [
     ),
 ];
 
-/// What rules can name.
+/// The API operations that a webhook rule can name.
 const OPERATIONS: [&str; 4] = ["CREATE", "UPDATE", "DELETE", "*"];
 const RESOURCES: [&str; 16] = [
     "pods",
@@ -68,7 +68,7 @@ const RESOURCES: [&str; 16] = [
     "*/*",
 ];
 
-/// Reads all webhooks.
+/// Reads all `[[webhook]]` tables.
 pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>, apps: &[ReadApp<'_>]) -> Vec<WebhookSpec> {
     let mut webhooks: Vec<WebhookSpec> = Vec::new();
     for reader in item.tables() {
@@ -119,7 +119,7 @@ fn one(
     })
 }
 
-/// `CREATE pods/eviction`.
+/// Parses a webhook rule of the form `OPERATION RESOURCE`, such as `CREATE pods/eviction`.
 fn rule(lower: &Lower<'_>, item: &Item<'_>) -> Option<WebhookRule> {
     let text = item.string()?;
     let words = text.split_once(' ').map(|(operation, resource)| (operation, resource.trim()));

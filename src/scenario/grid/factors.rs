@@ -1,4 +1,4 @@
-//! Reads the dimensions of a grid from `[[variant]]`, `--strategies` and `--vary`.
+//! Reads the dimensions of a comparison grid from `[[variant]]`, `--strategies` and `--vary`.
 
 use super::{Factor, MAX_VARIANTS, Request};
 use crate::config::{Diagnostics, Override, Place, Problem, Sources, code};
@@ -7,18 +7,18 @@ use crate::scenario::variant::{Change, Named, VARIANT};
 /// Varying this key is the same as `--strategies`.
 const STRATEGY_NAME: &str = "strategy.name";
 
-/// One dimension of a grid.
+/// One dimension of a comparison grid, such as a `--vary` key with its values.
 pub(super) struct Axis {
     name: String,
     pub(super) levels: Vec<Level>,
 }
 
-/// One value of an axis.
+/// One value of a comparison axis, and the changes that it makes to the scenario.
 pub(super) struct Level {
     value: String,
-    /// Its part of a variant's name.
+    /// This value's part of a variant's name.
     pub(super) name: String,
-    /// Its part of a variant's label.
+    /// This value's part of a variant's short label.
     pub(super) label: String,
     pub(super) strategy: Option<String>,
     pub(super) changes: Vec<Change>,

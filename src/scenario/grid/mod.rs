@@ -36,39 +36,39 @@ pub struct Request {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Grid {
-    /// What was varied.
+    /// The dimensions that were varied.
     pub factors: Vec<Factor>,
     /// One entry for each variant.
     pub cells: Vec<Cell>,
-    /// Sentences on the infrastructure that variants were given in place of their strategy's defaults.
+    /// Notes on variants that were given another strategy's infrastructure, so that all run on the same cluster.
     pub shared_infrastructure: Vec<String>,
 }
 
-/// One dimension of a grid.
+/// One dimension of a comparison grid.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Factor {
     /// `variant`, `strategy`, or the path of a key.
     pub name: String,
-    /// Its values, as they were written.
+    /// The values that are compared, as the user wrote them.
     pub values: Vec<String>,
 }
 
-/// The description of one variant.
+/// The description of one variant in a comparison grid.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Cell {
-    /// Its name, which is unique in the grid.
+    /// The variant's name, which is unique in the grid.
     pub name: String,
     /// The name with keys shortened as far as they stay distinct.
     pub label: String,
     /// For each factor, the index of this variant's value.
     pub levels: Vec<usize>,
-    /// Its strategy's settings and the other keys that it changes, as `PATH=VALUE`.
+    /// The variant's strategy settings and the other keys that it changes, as `PATH=VALUE`.
     pub settings: Vec<String>,
-    /// The keys that its strategy does not have.
+    /// The settings that were dropped because the variant's strategy does not have them.
     pub ignored: Vec<String>,
-    /// Other warnings about its scenario.
+    /// Other warnings about the variant's scenario.
     pub warnings: Vec<String>,
 }
 
@@ -90,7 +90,7 @@ pub fn expand(base: &Scenario, request: &Request) -> Result<(Grid, Vec<Scenario>
     if sources.get(FILE).is_none() {
         sources.add(base.name.as_str(), "");
     }
-    // Later sources are the request's.
+    // Sources added after this marker come from `request`, not from the base scenario.
     let request_start = sources.add("", "");
     let mut root = base.table.clone();
     let axes = factors::read(variant::take(&mut root), request, &mut sources, &problems);
@@ -252,7 +252,8 @@ fn finish(
     validate(root, origin(sources), problems, &base.own)
 }
 
-/// Each distinct problem once. One that not all `total` variants have names the first variant with it.
+/// Merges the variants' problems without duplicates. Unless all `total` variants have a problem, its message names the
+/// first that does.
 fn merged(errors: &[(String, Vec<Problem>)], total: usize) -> Diagnostics {
     let mut distinct: BTreeMap<(Place, &str), (&Problem, Vec<&str>)> = BTreeMap::new();
     for (name, problems) in errors {

@@ -14,7 +14,7 @@ use crate::world::spec::{
     NodeProfile, PodRules, Quota, Spec, SpreadConstraint, TopologyKey,
 };
 
-/// The keys that make up a layout, from all over the scenario.
+/// The parsed keys for node labels, taints, scheduling constraints and quotas, collected from the whole scenario.
 pub(in crate::scenario) struct LayoutKeys<'k> {
     pub(in crate::scenario) control_plane: &'k GroupKeys,
     pub(in crate::scenario) hides_control_plane: bool,
@@ -26,7 +26,7 @@ pub(in crate::scenario) struct LayoutKeys<'k> {
 }
 
 impl LayoutKeys<'_> {
-    /// The control plane first, then the pools: the order of node ids.
+    /// The node groups in node id order: the control plane first, then the pools.
     fn groups(&self) -> impl Iterator<Item = (Option<PoolId>, &GroupKeys)> {
         let pools = self.pools.iter().enumerate().map(|(index, keys)| (Some(PoolId::from_index(index)), *keys));
         std::iter::once((None, self.control_plane)).chain(pools)

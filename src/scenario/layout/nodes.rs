@@ -14,7 +14,7 @@ pub(super) const PODS_MAX: u32 = 10_000;
 
 pub(super) type Labels = BTreeMap<String, String>;
 
-/// What a scenario says about the individual nodes of a group.
+/// The `labels`, `taints` and `nodes` keys of a node pool or the control plane.
 #[derive(Clone, Debug)]
 pub(in crate::scenario) struct GroupKeys {
     pub(super) labels: Labels,

@@ -17,7 +17,7 @@ pub(super) const STATES: [(&str, Option<Health>); 4] = [
 /// The values of `node_taints_policy` and `node_affinity_policy`.
 pub(super) const POLICIES: [(&str, bool); 2] = [("Honor", true), ("Ignore", false)];
 
-/// What a scenario says about where a workload's pods may run and where they run now.
+/// A workload's scheduling constraints and initial pods, with names not yet resolved.
 #[derive(Clone, Debug)]
 pub(in crate::scenario) struct PodKeys {
     /// A node must match one of these, if there are any.
@@ -36,7 +36,7 @@ pub(in crate::scenario) struct PodKeys {
     pub(in crate::scenario) lines: Vec<String>,
 }
 
-/// The workloads that a rule counts, and its topology key.
+/// The workloads that an affinity term or topology spread constraint counts, and its topology key.
 #[derive(Clone, Debug)]
 pub(super) struct TermKeys {
     pub(super) apps: Vec<Reference>,
@@ -82,7 +82,7 @@ impl PodKeys {
         }
     }
 
-    /// Every rule about other pods.
+    /// All pod affinity, anti-affinity and topology spread terms.
     pub(super) fn terms(&self) -> impl Iterator<Item = &TermKeys> {
         self.affinity.iter().chain(&self.anti_affinity).chain(self.spreads.iter().map(|spread| &spread.term))
     }
@@ -103,7 +103,7 @@ fn whole_term(mut reader: Reader<'_>) -> TermKeys {
     term
 }
 
-/// The defaults are those of kubernetes `core/v1`, `TopologySpreadConstraint`.
+/// Reads a topology spread constraint, with the defaults of kubernetes `core/v1`, `TopologySpreadConstraint`.
 fn spread(mut reader: Reader<'_>) -> SpreadKeys {
     let spread = SpreadKeys {
         term: term(&mut reader),
@@ -116,7 +116,7 @@ fn spread(mut reader: Reader<'_>) -> SpreadKeys {
     spread
 }
 
-/// A node's name, which stands for a Ready pod there, or a table with `node` and `state`.
+/// Reads an entry of `pods`: a node name, meaning a Ready pod on that node, or a table with `node` and `state`.
 fn pod(item: &Item<'_>) -> Option<InitialPodKeys> {
     if item.is_string() {
         return Some(InitialPodKeys { node: Reference::read(item), health: Health::Ready, is_pending: false });

@@ -12,7 +12,7 @@ use crate::world::spec::{Quota, Spec};
 /// The kinds of object that can reject new pods. The first is the default.
 pub(super) const KINDS: [&str; 2] = ["ResourceQuota", "LimitRange"];
 
-/// Reads every table. Each is one hard limit, in any unit, with what one pod of each workload uses of it.
+/// Reads all `[[resource_quota]]` tables. Each has one hard limit, in any unit, and each workload's usage per pod.
 pub(in crate::scenario) fn quotas(lower: &mut Lower<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Quota> {
     let mut quotas = Vec::new();
     let apps: BTreeMap<&str, AppId> = spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect();

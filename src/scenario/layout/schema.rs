@@ -1,4 +1,4 @@
-//! The JSON Schema of the layout's keys.
+//! The JSON Schema of the keys for node labels, taints, scheduling constraints and quotas.
 
 use serde_json::{Value as Json, json};
 
@@ -19,7 +19,7 @@ fn labels(description: &str) -> Json {
     json!({ "type": "object", "additionalProperties": { "type": "string" }, "description": description })
 }
 
-/// The keys of a node pool and of the control plane.
+/// The JSON Schema of `labels`, `taints` and `nodes` in a node pool or the control plane.
 pub(in crate::scenario) fn group() -> Vec<(&'static str, Json)> {
     let quantity = |most: u64, description: &str| json!({ "type": ["number", "string"], "minimum": 0, "maximum": most, "description": description });
     let node = json!({
@@ -52,7 +52,7 @@ pub(in crate::scenario) fn group() -> Vec<(&'static str, Json)> {
     ]
 }
 
-/// The keys of a workload.
+/// The JSON Schema of a workload's scheduling constraints and initial pods.
 pub(in crate::scenario) fn app() -> Vec<(&'static str, Json)> {
     let name = json!({ "type": "string" });
     let apps = array(&name, "The workloads whose pods this affinity rule or topology spread constraint counts.");
@@ -110,14 +110,14 @@ pub(in crate::scenario) fn app() -> Vec<(&'static str, Json)> {
     ]
 }
 
-/// `cluster.allow_pending_pods`.
+/// The JSON Schema of `cluster.allow_pending_pods`.
 pub(in crate::scenario) fn allow_pending_pods() -> Json {
     let description = "Whether pods may be Pending when the simulation starts. If false, the scenario is rejected when \
                        a pod cannot be scheduled on any node.";
     json!({ "type": "boolean", "default": false, "description": description })
 }
 
-/// `[[resource_quota]]`.
+/// The JSON Schema of `[[resource_quota]]`.
 pub(in crate::scenario) fn quotas() -> Json {
     let quota = json!({
         "name": { "type": "string", "description": "Name of the ResourceQuota and of its limited resource, as shown \
