@@ -1,4 +1,5 @@
-//! Drives actors: wakes them when what they wait for has come, carries out their orders, remembers why they wait.
+//! Runs the actors (the upgrade tool, rollouts and autoscalers): wakes them, executes their commands and records why
+//! they wait.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,47 +23,48 @@ use crate::world::messages::event::Event;
 use crate::world::messages::fact::{Fact, Loss};
 use crate::world::messages::reported::{Changes, StaticPod};
 
-/// One actor and what it waits for.
+/// The runtime state of one actor, including the condition that it waits for.
 #[derive(Clone, Debug)]
 struct Driver {
     actor: Box<dyn Actor>,
-    /// The plan's actor before its first call: its tool may die and be started again, by a fault that the scenario has
-    /// or by one that a proof adds to a run under way.
+    /// The upgrade tool's initial state, restored when the tool restarts after a crash. Always kept, because a proof
+    /// can add a crash fault to a run in progress.
     fresh: Option<Arc<dyn Actor>>,
-    /// Its tool is dead: nothing reaches it.
+    /// Whether the upgrade tool has crashed and not yet restarted.
     dead: bool,
-    /// Orders given so far, by all processes of the tool.
+    /// Number of commands issued so far, across all restarts of the tool.
     orders: u32,
-    /// Orders of earlier processes of the tool: answers to them reach nobody.
+    /// Number of commands issued before the last restart. Responses to them are dropped.
     orders_before: u32,
     client: ClientId,
     wait: Wait,
-    /// Whether one of its polls finds any change at all, and there was none since it acted: a later one wakes it no sooner.
+    /// Whether the actor polls for any change and none has occurred since it last acted. Only the first change can
+    /// bring its wake-up forward.
     looks_at_anything: bool,
-    /// The newest alarm; older ones do not count.
+    /// Generation of the current wake-up timer. Timers of older generations are ignored.
     alarm: u32,
-    /// When it rings.
+    /// When the wake-up timer fires, if it is set.
     rings: Option<Time>,
-    /// When the actor last acted: what it caused itself at that moment wakes it at its next poll only.
+    /// When the actor last acted. Changes at that same instant wake it only at its next poll.
     acted: Option<Time>,
-    /// Orders that were not answered yet.
+    /// Number of commands that await a response.
     asked: u32,
     blocked: Vec<NotYet>,
     remarks: Vec<(Time, String)>,
     ended: Option<Result<(), String>>,
-    /// When it ended.
+    /// When the actor finished.
     ended_at: Option<Time>,
-    /// Its name, for one that acts beside the plan.
+    /// The name of a background actor, such as the cluster-autoscaler. `None` for the upgrade tool and rollouts.
     beside: Option<&'static str>,
 }
 
-/// All actors; the first is the strategy.
+/// All actors of a run. The first is the upgrade tool.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Drivers {
     drivers: Vec<Driver>,
-    /// Scratch for masters' static pods.
+    /// Reusable buffer for the static pod status of each control-plane node.
     static_pods: Vec<[StaticPod; 4]>,
-    /// Room for what an actor puts out; empty between two calls.
+    /// Reusable buffer for an actor's commands. Empty between calls.
     orders: Orders,
     /// Whether the strategy has failed if it leaves nodes below the target version.
     must_upgrade: bool,
@@ -115,7 +117,7 @@ impl Drivers {
         self.arm(index, world);
     }
 
-    /// The plan's end, once it has come.
+    /// The upgrade tool's result, once it has finished.
     pub(super) fn ended(&self) -> Option<&Result<(), String>> {
         self.drivers.first()?.ended.as_ref()
     }
@@ -130,24 +132,23 @@ impl Drivers {
         self.drivers.first()?.actor.maintenance_window()
     }
 
-    /// Whether there is a plan at all.
     pub(super) fn has_plan(&self) -> bool {
         !self.drivers.is_empty()
     }
 
-    /// Whether the plan will wake by itself: an alarm is set, or an order not answered yet.
+    /// Whether the upgrade tool or a rollout has a timer set or a command awaiting a response.
     pub(super) fn has_alarm(&self) -> bool {
         let mut plan = self.drivers.iter().filter(|driver| driver.beside.is_none());
         plan.any(|driver| driver.rings.is_some() || driver.asked > 0)
     }
 
-    /// Whether somebody beside the plan will: what that changes may help the plan on.
+    /// Whether a background actor has a timer set or a command awaiting a response. Its work may unblock the upgrade.
     pub(super) fn has_alarm_beside(&self) -> bool {
         let mut beside = self.drivers.iter().filter(|driver| driver.beside.is_some());
         beside.any(|driver| driver.rings.is_some() || driver.asked > 0)
     }
 
-    /// What the plan's tool has remarked, and when; and, with their names before it, what others have.
+    /// The log messages of all actors in time order. Those of background actors are prefixed with the actor's name.
     pub(super) fn remarks(&self) -> Vec<(Time, String)> {
         let told = |driver: &Driver| {
             let by = driver.beside.map_or(String::new(), |name| format!("{name}: "));
@@ -158,7 +159,7 @@ impl Drivers {
         all
     }
 
-    /// Why the plan waits, in words.
+    /// Describes what the upgrade tool is waiting for.
     pub(super) fn blocker(&self, world: &World) -> String {
         let Some(driver) = self.drivers.first() else { return String::new() };
         if driver.dead {
@@ -200,13 +201,13 @@ impl Drivers {
     pub(super) fn answer(&mut self, actor: ActorId, order: u32, result: Outcome, world: &mut World) {
         let driver = &mut self.drivers[actor.index()];
         driver.asked = driver.asked.saturating_sub(1);
-        // An answer to an earlier process of the tool finds nobody.
+        // Drop responses to commands that the tool issued before it restarted.
         if let Some(order) = order.checked_sub(driver.orders_before) {
             self.act(actor.index(), &[Answer { order, result }], world);
         }
     }
 
-    /// The plan's tool dies, or is started again.
+    /// Crashes or restarts the upgrade tool. Other disturbances are ignored.
     pub(super) fn disturb(&mut self, disturbance: Option<Disturbance>, figures: &Figures, world: &mut World) {
         let Some(driver) = self.drivers.first_mut().filter(|driver| driver.ended.is_none()) else { return };
         match disturbance {
@@ -237,7 +238,7 @@ impl Drivers {
         }
     }
 
-    /// Something that actors can see has changed: those that look at it will find it at their next tick.
+    /// Schedules a wake-up at the next poll of each actor that watches the changed cluster state.
     pub(super) fn something_changed(&mut self, changes: &Changes, world: &mut World) {
         if let Some(rebalancing) = self.rebalancing.take_if(|_| !world.cloud().rebalanced().is_empty()) {
             self.add(Box::new(rebalancing), Some(Rebalancing::NAME), world);
@@ -291,7 +292,7 @@ impl Drivers {
         let api = world.reported(driver.client, &mut self.static_pods);
         driver.wait = driver.actor.act(&world.view(api, &self.static_pods), answers, orders);
         if api.is_err() && world.may_answer(driver.client) {
-            // The next look dials anew, and need not find what this one found.
+            // The next poll opens a new API connection, which may succeed although this one failed.
             let again = driver.wait.looks().map(|(poll, _)| poll.after(world.now()));
             let next = again.chain(driver.wait.alarm).min();
             driver.wait.alarm = next;
@@ -336,7 +337,7 @@ impl Drivers {
     }
 }
 
-/// What a webhook refuses, in words.
+/// Describes which writes an admission webhook rejects, and why.
 fn webhook(refusing: &Refusing, world: &World) -> String {
     let spec = &world.spec().webhooks[refusing.webhook];
     let (operation, resource) = refusing.write;
@@ -348,11 +349,11 @@ fn webhook(refusing: &Refusing, world: &World) -> String {
     format!("admission webhook {} (failurePolicy: Fail) rejects {operation} {resource}: {why}", spec.name)
 }
 
-/// Groups of which a blocker says that they get no machine.
+/// The most node groups for which a blocker message reports a failed instance launch.
 const NAMED_MAX: usize = 2;
 
-/// Adds what keeps the cluster from what is waited for, unless that is said already: a pod that finds no node, which
-/// machines the cloud has refused, one for each group, and the writes that webhooks refuse.
+/// Appends the root causes that the blocker message `why` does not mention yet: a Pending pod, an exceeded quota,
+/// failed instance launches (one per node group) and rejecting admission webhooks.
 pub(super) fn with_causes(why: String, world: &World) -> String {
     let refused = world.cloud().refused();
     let first_of_its_group = |at: &usize| !refused[..*at].iter().any(|other| other.pool == refused[*at].pool);
@@ -370,21 +371,22 @@ pub(super) fn with_causes(why: String, world: &World) -> String {
     why + &causes + &more + &hooks
 }
 
-/// The first pod of these apps that finds no node, and why.
+/// Describes the first unschedulable pod of these workloads.
 fn first_pending(apps: impl Iterator<Item = AppId>, world: &World) -> Option<String> {
     let mut pods = apps.flat_map(|app| world.store().pods_of(app).iter().copied());
     let (pod, why) = pods.find_map(|pod| Some((pod, world.why_pending(pod)?)))?;
     Some(format!("pod {} is Pending: {why}", world.store().pod_label(pod, world.spec())))
 }
 
-/// The first pod that finds no node among those that a budget of this app counts.
+/// A ", because ..." clause about the first Pending pod that shares a PodDisruptionBudget with `app`, or an empty
+/// string.
 fn pending(app: AppId, world: &World) -> String {
     let budgets = world.store().budgets_of(app).iter();
     let apps = budgets.flat_map(|budget| world.spec().budgets[budget.index()].apps.iter().copied());
     first_pending(apps, world).map_or(String::new(), |waiting| format!(", because {waiting}"))
 }
 
-/// A reason to wait, in words.
+/// Describes one reason why the upgrade tool is waiting.
 fn reason(why: &NotYet, world: &World) -> String {
     let label = |pod: PodId| (world.store().pod_label(pod, world.spec()), world.store().pods().now(pod));
     match why {

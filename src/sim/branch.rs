@@ -1,5 +1,5 @@
-//! Runs that branch off one another: a run is held where a phase of its plan begins, or before a moment; copies of it
-//! go on with faults of their own. A branch is, to the byte, the run that had its fault from the start.
+//! Forking of runs. A run is paused at the start of an upgrade phase or before a given time, and each clone continues
+//! with its own faults. A fork is byte-identical to a run that had the same fault from the start.
 
 use super::faults::{Arrivals, Scripted};
 use super::simulation::{Finished, InternalError, Simulation, Watch};
@@ -9,35 +9,35 @@ use crate::scenario::Scenario;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::{StepPhase, Unit};
 
-/// A phase of the plan that has just begun, for the first time of its unit.
+/// An upgrade phase that has just started for the first time on its node or node group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Begun {
-    /// When: now.
+    /// The start time of the phase, at which the run is paused.
     pub at: Time,
-    /// Whose, by its place; `None` for a machine beyond its group's size, which no trigger can name.
+    /// The node position or node group in this phase. `None` for a surge node, which no fault trigger can name.
     pub unit: Option<PlanUnit>,
-    /// The phase.
+    /// The phase that started.
     pub phase: StepPhase,
-    /// Its place among the phases of all steps, in order of their start.
+    /// Index of the phase among all upgrade phases of the run, in order of start time.
     pub index: usize,
 }
 
-/// Why a run is held.
+/// Why `Simulation::advance` paused the run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Held {
-    /// Phases have just begun.
+    /// These upgrade phases have just started.
     Phases(Vec<Begun>),
-    /// The next event is not before the moment that was asked for.
+    /// All events before the requested time have been processed.
     Moment,
-    /// The plan has ended, or a limit was reached.
+    /// The upgrade has ended, or a simulation limit was reached.
     Ended,
 }
 
 impl Simulation {
-    /// Goes on until a phase begins, or all events before `until` have happened, or the plan has ended.
+    /// Runs until an upgrade phase starts, all events before `until` are processed, or the upgrade ends.
     ///
     /// # Errors
-    /// When the simulator broke an invariant of its own.
+    /// If a simulator self-check fails.
     pub fn advance(&mut self, scenario: &Scenario, until: Time) -> Result<Held, InternalError> {
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
@@ -59,7 +59,7 @@ impl Simulation {
         }
     }
 
-    /// The phases that began after the first `before` ones and that their units had not had before.
+    /// The upgrade phases from index `before` on, except those that repeat an earlier phase of the same unit.
     fn begun_since(&self, before: usize) -> Vec<Begun> {
         let steps = &self.figures.steps;
         let of = |step: &crate::observe::figures::StepSpan| (self.place(step.unit), step.phase);
@@ -74,7 +74,7 @@ impl Simulation {
         new.map(begun).collect()
     }
 
-    /// A unit of a plan by its place.
+    /// Converts a node or node group to the position by which fault triggers name it. `None` for a surge node.
     fn place(&self, unit: Unit) -> Option<PlanUnit> {
         let node = match unit {
             Unit::Pool(pool) => return Some(PlanUnit::Pool(pool)),
@@ -91,11 +91,11 @@ impl Simulation {
         }
     }
 
-    /// Goes on until this has become so: `true`; or until the plan, or the horizon, has ended: `false`. Nothing where the
-    /// run needs more events than it may.
+    /// Runs until `reached` holds and returns `Some(true)`. Returns `Some(false)` if the upgrade ends or the simulated
+    /// time limit passes first, and `None` if the event limit is reached.
     ///
     /// # Errors
-    /// When the simulator broke an invariant of its own.
+    /// If a simulator self-check fails.
     pub fn reach(
         &mut self,
         scenario: &Scenario,
@@ -116,7 +116,7 @@ impl Simulation {
         }
     }
 
-    /// From now on, faults that come by a rate do so by the luck of another seed; all else keeps its own.
+    /// Samples future arrivals of rate-based faults from another seed. All other random streams are unchanged.
     pub fn reseed_faults(&mut self, seed: u64) {
         self.faults.reseed(seed, &mut self.world);
     }
@@ -131,59 +131,59 @@ impl Simulation {
         self.faults.script(at, change, &mut self.world);
     }
 
-    /// The seed that it began with.
+    /// The seed that the run started with.
     pub const fn seed(&self) -> u64 {
         self.seed
     }
 
-    /// How many members etcd had to spare at the worst moment so far; below zero, it had no quorum.
+    /// The lowest etcd failure tolerance so far. Negative if quorum was lost.
     pub fn fewest_spare_members(&self) -> i64 {
         self.figures.quorum.margin_min
     }
 
-    /// Whether some request could be lost now.
+    /// Whether any client is currently at risk of dropping requests.
     pub fn is_exposed(&self) -> bool {
         self.figures.exposed.is_open()
     }
 
-    /// How many pods of an app were ready at the worst moment so far.
+    /// The lowest number of Ready pods that a workload has had so far.
     pub fn fewest_ready(&self, app: AppId) -> u32 {
         self.figures.apps[app].healthy_min
     }
 
-    /// One fault more, which strikes at this moment, or, without one, when what its trigger waits for comes.
+    /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
     pub fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>) {
         self.faults.add(fault, at, &mut self.world);
     }
 
-    /// How many events were scheduled so far: where an alarm that is set now stands among others of its moment.
+    /// The number of events scheduled so far. It determines the order of simultaneous events.
     pub(crate) fn scheduled(&mut self) -> u64 {
         self.world.effects().queue.pushed()
     }
 
-    /// One fault more in a run that is held right before its moment, as if it had been added when so many events were
-    /// [`scheduled`](Simulation::scheduled). What lies between is then run once for all faults.
+    /// Adds a fault to a run that is paused just before `at`, ordered as if it had been added when
+    /// [`scheduled`](Simulation::scheduled) returned `scheduled`. Many faults can thus share the run up to `at`.
     pub(crate) fn add_fault_as_of(&mut self, scheduled: u64, fault: FaultSpec, at: Time) {
         self.faults.add_as_of(scheduled, fault, at, &mut self.world);
     }
 
-    /// A copy of a run that has not begun, for a scenario that differs in nothing but its horizon.
+    /// Clones a run that has not started, for a scenario that differs only in its simulated time limit.
     pub(crate) fn lasting_as(&self, scenario: &Scenario) -> Simulation {
         let mut run = self.clone();
         run.world.lasts_as(scenario.spec.clone());
         run
     }
 
-    /// Goes on to the end.
+    /// Runs to the end and returns the outcome.
     ///
     /// # Errors
-    /// When the simulator broke an invariant of its own, or [`Watch::stop`] was set.
+    /// If a simulator self-check fails, or [`Watch::stop`] is set.
     pub fn complete(mut self, scenario: &Scenario, watch: Watch<'_>) -> Result<Finished, InternalError> {
         let (ending, limit) = self.go(scenario, watch)?;
         self.finish(scenario, &ending, limit)
     }
 
-    /// The simulated time it has come to.
+    /// The current simulated time.
     pub fn now(&self) -> Time {
         self.world.now()
     }

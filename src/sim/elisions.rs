@@ -1,5 +1,5 @@
-//! What is left out changes nothing: whole runs are the same with every delivery of a watch as an event, with no worker of
-//! a kubelet at rest, and with every pod of a large app listed.
+//! Tests that three optimizations do not change a run: lazy watch delivery, suspending idle kubelet probe workers, and
+//! aggregating the endpoints of large workloads.
 
 use std::path::PathBuf;
 
@@ -10,11 +10,11 @@ use super::simulation::{Simulation, Watch};
 use crate::scenario::{self, Scenario};
 use crate::world::cluster::World;
 
-/// Scenarios in which kube-proxies work, restart, lose their servers and go with their machines.
+/// Scenarios in which kube-proxies sync, restart, lose their API server and terminate with their nodes.
 const SCENARIOS: [&str; 6] =
     ["book-ch18", "no-prestop", "ingress-drained", "kcp-surge", "webhook-leases", "strategies/big-bang-worst"];
 
-/// Scenarios in which containers are probed, start late, die, are restarted, outlive their kubelets or nodes.
+/// Scenarios in which containers are probed, start late, crash, restart, and outlive their kubelets or nodes.
 const OF_WORKERS: [&str; 8] = [
     "book-ch18",
     "measured-cluster",
@@ -26,7 +26,8 @@ const OF_WORKERS: [&str; 8] = [
     "strategies/talos-os-best",
 ];
 
-/// Over a thousand pods, some of which stop before all have heard of it, on machines that are drained and that die.
+/// A scenario with over 1,000 pods on nodes that are drained or powered off. Some pods stop before every kube-proxy has
+/// removed their endpoints.
 const CROWD: &str = r#"
 schema = 1
 name = "crowd"
@@ -59,7 +60,7 @@ at = "3m"
 name = "kubeadm"
 "#;
 
-/// Digest and events of a run in a world that is changed at its start.
+/// The digest and event count of a run whose world is modified by `change` before it starts.
 fn outcome(name: &str, seed: u64, change: fn(&mut World)) -> (String, u64) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{name}.toml"));
     let outcome = run(&scenario::load(&path, &[], None).unwrap_or_else(|refused| panic!("{refused}")), seed, change);

@@ -13,7 +13,7 @@ use crate::world::ids::PoolId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::store::NodeReady;
 
-/// The node groups that an error message names; the others are only counted.
+/// The most node groups that an error message lists by name.
 const GROUPS_NAMED: usize = 3;
 const SECONDS_PER_HOUR: f64 = 3600.0;
 
@@ -101,7 +101,7 @@ pub(super) fn final_nodes(world: &World) -> Vec<NodeCount> {
     counts.into_values().collect()
 }
 
-/// A running time in hours.
+/// Converts a duration to hours.
 pub(super) fn hours(time: Span) -> f64 {
     time.as_secs_f64() / SECONDS_PER_HOUR
 }

@@ -148,7 +148,7 @@ pub(super) struct Charged {
     pub(super) at_risk: Span,
 }
 
-/// Leaves out the workloads whose findings are accepted. `lost` is the number of all lost requests.
+/// The losses of all workloads except those whose findings are accepted. `lost` is the total of lost requests.
 pub(super) fn charged(scenario: &Scenario, run: &Simulation, workloads: &Workloads, lost: u64) -> Charged {
     let now = run.world.now();
     let is_accepted = |app: &AppId| {

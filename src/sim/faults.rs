@@ -1,7 +1,8 @@
-//! Arms the scenario's faults, finds out whom they hit, and repairs them.
+//! Schedules the scenario's faults, resolves their targets, injects them and repairs them.
 //!
-//! A fault that comes by a rate has a clock of its own: the end of one time between failures is drawn when the one before
-//! is over. Times are exponential, so that what is left of one has the law of a whole one, whenever it is drawn anew.
+//! Each rate-based fault has its own random stream, and its next arrival is sampled when the previous occurrence ends.
+//! Intervals are exponential and therefore memoryless, so resampling a pending interval does not change its
+//! distribution.
 
 use std::sync::Arc;
 
@@ -21,24 +22,25 @@ use crate::world::messages::fact::{Fact, Unit};
 use crate::world::purpose::Purpose;
 use crate::world::store::Component;
 
-/// The faults of a run and where each stands.
+/// The faults of a run and the state of each.
 #[derive(Clone, Debug)]
 pub(super) struct Faults {
     specs: Arc<[FaultSpec]>,
     states: Vec<State>,
-    /// For each fault that was injected, when it first was and how often.
+    /// For each fault that was injected, the time of the first injection and the number of injections.
     fired: Vec<Option<(Time, u64)>>,
-    /// The faults that fire at a share of the upgrade, by index.
+    /// The index and threshold of each fault that is triggered by upgrade progress, such as `at = "50%"`.
     shares: Arc<[(usize, Ratio)]>,
-    /// Tracked only if there are such faults.
+    /// Upgrade progress. Tracked only if `shares` is not empty.
     progress: Progress,
-    /// What times between failures are drawn from.
+    /// The random source for the intervals between arrivals of rate-based faults.
     draws: Draws,
-    /// The clock of each fault that comes by a rate.
+    /// The random stream of each fault. Only rate-based faults use theirs.
     clocks: Vec<Clock>,
-    /// How many strikes and repairs are due at a known moment; what comes by a rate is due for ever, and not counted.
+    /// Number of scheduled injections and repairs. Arrivals of rate-based faults are not counted, because they never
+    /// end.
     due: u32,
-    /// The last time that one struck or was repaired.
+    /// The time of the latest injection or repair.
     acted: Time,
     /// Disturbances that belong to no fault. Their ids count down from `u32::MAX`.
     scripted: Vec<Scripted>,
@@ -46,7 +48,7 @@ pub(super) struct Faults {
     arrivals: Option<Arc<Arrivals>>,
 }
 
-/// A change that a control run makes to the cluster beside its faults.
+/// A change other than a fault that a control run (a run without the upgrade) makes to the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scripted {
     Disturb(Disturbance),
@@ -62,25 +64,25 @@ pub(crate) struct Arrivals {
     pub(crate) times: Vec<(Time, usize)>,
 }
 
-/// What a fault's times between failures are drawn by.
+/// The position in the random stream from which a rate-based fault's arrival times are sampled.
 #[derive(Clone, Copy, Debug)]
 struct Clock {
-    /// Kind and target, and which of those that have both alike.
+    /// The stream's name: fault kind, target, and an ordinal if several faults share both.
     name: Name,
-    /// How many times were drawn.
+    /// Number of intervals sampled so far.
     drawn: u64,
 }
 
-/// Where a fault stands.
+/// The lifecycle state of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    /// Waits for a phase of the plan.
+    /// Waiting for its trigger, such as an upgrade phase.
     Waits,
-    /// Its moment is set; an alarm for another is void.
+    /// Scheduled for this time. Queued events for any other time are ignored.
     Armed(Time),
-    /// It has struck; this mends it, later.
+    /// Injected. Holds the disturbance that will repair the fault, if there is one.
     Struck(Option<Disturbance>),
-    /// It is over.
+    /// Repaired, or finished without needing a repair.
     Over,
 }
 
@@ -147,7 +149,7 @@ impl Faults {
         self.specs.iter().zip(&self.fired).filter_map(describe).collect()
     }
 
-    /// One more, which strikes at this moment, or, without one, when what it waits for comes.
+    /// Adds a fault that fires at `at`, or on its own trigger if `at` is `None`.
     pub(super) fn add(&mut self, fault: FaultSpec, at: Option<Time>, world: &mut World) {
         self.clocks.push(Clock { name: clock_name(&self.specs, &fault, world), drawn: 0 });
         self.specs = self.specs.iter().cloned().chain([fault]).collect();
@@ -158,7 +160,8 @@ impl Faults {
         }
     }
 
-    /// The same, as if its alarm had been set when so many events were scheduled.
+    /// Adds a fault that fires at `at`, ordered among simultaneous events as if it had been queued after the first
+    /// `scheduled` events.
     pub(super) fn add_as_of(&mut self, scheduled: u64, fault: FaultSpec, at: Time, world: &mut World) {
         let index = self.states.len();
         self.add(fault, None, world);
@@ -171,7 +174,7 @@ impl Faults {
         world.effects().queue.push(at, Event::Fault(FaultId::from_index(index)));
     }
 
-    /// Where a fault stands from now on; where it stood.
+    /// Sets a fault's state, updates the count of scheduled injections and repairs, and returns the previous state.
     fn enter(&mut self, index: usize, state: State) -> State {
         let rated = matches!(self.specs[index].trigger, Trigger::Every(_));
         let due = |state: State| match state {
@@ -209,8 +212,7 @@ impl Faults {
         self.scripted.push(change);
     }
 
-    /// From now on, faults that come by a rate do so by the luck of another seed. What has happened, and all other luck,
-    /// stays.
+    /// Resamples the pending arrivals of rate-based faults from another seed. All other random streams are unchanged.
     pub(super) fn reseed(&mut self, seed: u64, world: &mut World) {
         self.draws = Draws::new(seed, Purpose::COUNT);
         self.rearm_rates(world);
@@ -224,30 +226,31 @@ impl Faults {
         }
     }
 
-    /// Whether a fault or a repair is still due at a known moment.
+    /// Whether an injection or repair is still scheduled, not counting arrivals of rate-based faults.
     pub(super) fn pending(&self) -> bool {
         self.due > 0
     }
 
-    /// The same, but for repairs that change nothing any more.
+    /// Whether an injection or repair is still scheduled, ignoring repairs that `is_past` reports as having no effect.
     pub(super) fn go_on(&self, is_past: impl Fn(Disturbance) -> bool) -> bool {
         let past = |state: &&State| matches!(state, State::Struck(Some(mends)) if is_past(*mends));
         self.due > 0 && self.states.iter().filter(past).count() < self.due as usize
     }
 
-    /// Where there is one fault only, and it has not struck: when it will, and what it would do as things stand.
+    /// If the run has exactly one fault and it has yet to fire: its time, and its effect on the current cluster state.
     pub(super) fn only_one_to_come(&self, world: &World) -> Option<(Time, Strike)> {
         let ([spec], [State::Armed(at)]) = (&self.specs[..], &self.states[..]) else { return None };
         let (disturbance, repair) = spec.strike(victim(spec.target, spec.kind.aim, world)?)?;
         Some((*at, Strike { disturbance, repair: repair.map(|(_, mends)| mends) }))
     }
 
-    /// When one last struck or was repaired: what it kept from happening can happen since then.
+    /// The time of the latest injection or repair. Stall detection counts from here, because a fault may have blocked
+    /// the upgrade until then.
     pub(super) const fn acted(&self) -> Time {
         self.acted
     }
 
-    /// What comes by a rate will come again.
+    /// Marks a fault as finished, and schedules its next arrival if it is rate-based.
     fn over(&mut self, index: usize, world: &mut World) {
         self.enter(index, State::Over);
         if let Trigger::Every(mean) = self.specs[index].trigger {
@@ -280,7 +283,7 @@ impl Faults {
         }
     }
 
-    /// A fault strikes; what happens, to whoever stands outside the cluster.
+    /// Injects a fault, and returns the disturbance so that it can also be applied to the upgrade tool.
     pub(super) fn strike(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
         if let Some(change) = self.scripted.get((u32::MAX - fault.0) as usize) {
             match *change {
@@ -309,14 +312,14 @@ impl Faults {
                 let at = world.now() + lasting;
                 world.effects().queue.push(at, Event::Repair(fault));
             }
-            // What the cluster mends itself can come again at once; what nobody mends, never.
+            // A fault that the cluster heals by itself can recur at once. A permanent fault never recurs.
             None if !lasts => self.over(fault.index(), world),
             None => {}
         }
         Some(disturbance)
     }
 
-    /// A fault is repaired; what mends it, for whoever stands outside the cluster.
+    /// Repairs a fault, and returns the repair so that it can also be applied to the upgrade tool.
     pub(super) fn repair(&mut self, fault: FaultId, world: &mut World) -> Option<Disturbance> {
         let before = self.enter(fault.index(), State::Over);
         let State::Struck(Some(mends)) = before else { return None };
@@ -341,7 +344,7 @@ fn clocks(specs: &[FaultSpec], world: &World) -> Vec<Clock> {
     specs.iter().enumerate().map(clock).collect()
 }
 
-/// Two rates of one kind at one target have each a luck of their own: the second is told from the first by its place.
+/// Names a fault's random stream. Faults with the same kind and target get an ordinal, so that they are independent.
 fn clock_name(before: &[FaultSpec], spec: &FaultSpec, world: &World) -> Name {
     let alike = |other: &&FaultSpec| other.kind.entry.name == spec.kind.entry.name && other.target == spec.target;
     let name = Name::new(spec.kind.entry.name).with(Name::new(&spec.target.label(world.spec())));
@@ -351,7 +354,7 @@ fn clock_name(before: &[FaultSpec], spec: &FaultSpec, world: &World) -> Name {
     }
 }
 
-/// Whether a step's unit is the one that a trigger names by its place.
+/// Whether `unit` is the node position or node group that a fault trigger names.
 fn is_unit(wanted: PlanUnit, unit: Unit, world: &World) -> bool {
     match (wanted, unit) {
         (PlanUnit::Master(master), Unit::Node(node)) => world.cloud().instances()[node].master == Some(master),
@@ -368,7 +371,7 @@ fn is_unit(wanted: PlanUnit, unit: Unit, world: &World) -> bool {
     }
 }
 
-/// Whom a fault hits now; nobody where the role has no bearer, or the pod is gone.
+/// Resolves a fault's target to a concrete object. `None` if there is none now, such as no leader or no such pod.
 fn victim(target: Target, aim: Aim, world: &World) -> Option<Victim> {
     let master = |master: MasterId| match aim {
         Aim::Node | Aim::VolumeHost => Victim::Node(world.machine_of(master)),

@@ -1,5 +1,5 @@
-//! A fault followed until it is over: once everything is as it would be without it, and the plan has gone on, what is to come
-//! is the plan without a fault.
+//! Stops a run early once it has recovered from its fault. When the cluster matches the fault-free run and the upgrade
+//! has moved on, the remainder is taken to be the same as in the fault-free run.
 
 use super::branch::{Begun, Held};
 use super::outcome::{Reason, Verdict};
@@ -12,7 +12,7 @@ use crate::scenario::Scenario;
 use crate::world::cluster::World;
 use crate::world::messages::fact::StepPhase;
 
-/// How the plan goes without a fault, phase by phase, and where it leads to.
+/// A fault-free reference run: the cluster state at the start of each upgrade phase, and at the end.
 #[derive(Clone, Debug)]
 pub struct Calm {
     phases: Vec<(PlanUnit, StepPhase, State)>,
@@ -20,16 +20,17 @@ pub struct Calm {
 }
 
 impl Calm {
-    /// Of a plan with this seed; nothing where it does not hold without a loss, or where more goes on than the plan: then
-    /// what is to come is not known.
+    /// Records the fault-free run of a scenario with this seed. Returns `None` if it cannot serve as a reference: it
+    /// fails or puts requests at risk, or the scenario has its own faults, rollouts, custom invariants or API downtime
+    /// limits.
     ///
     /// # Errors
-    /// When the simulator broke an invariant of its own.
+    /// If a simulator self-check fails.
     pub fn of(plan: &Scenario, seed: u64) -> Result<Option<Calm>, InternalError> {
         Calm::with(plan, seed, Grain::Machines, Watch::default())
     }
 
-    /// The same, to be met this closely.
+    /// Records the fault-free run. `grain` sets how closely a faulted run must match it to count as recovered.
     pub(crate) fn with(
         plan: &Scenario,
         seed: u64,
@@ -64,16 +65,17 @@ impl Calm {
     }
 }
 
-/// Whether a law was broken by what has happened, and not by what is missing at the end, which has not come yet.
+/// Whether a violation stems from past events, and so remains valid when the run is stopped early.
 fn has_happened(reason: &Reason) -> bool {
     [laws::ETCD_QUORUM, laws::NO_EXPOSURE, laws::NO_LOSS].contains(&reason.law.as_str())
 }
 
 impl Simulation {
-    /// Goes on until the faults are over and the plan goes on as without them, or to the end; and whether it was the former.
+    /// Runs until the cluster has recovered from its faults and matches `calm`, or else to the end. Also returns
+    /// whether the run stopped early.
     ///
     /// # Errors
-    /// When the simulator broke an invariant of its own, or [`Watch::stop`] was set.
+    /// If a simulator self-check fails, or [`Watch::stop`] is set.
     pub fn follow(self, scenario: &Scenario, calm: &Calm, watch: Watch<'_>) -> Result<(Finished, bool), InternalError> {
         let whole = self.clone();
         match self.follow_once(scenario, calm, watch)? {
@@ -82,7 +84,7 @@ impl Simulation {
         }
     }
 
-    /// The same, but nothing where what came of it so far tells too little, and a whole run is needed.
+    /// Like `follow`, but returns `None` instead of repeating the whole run if the partial run is inconclusive.
     pub(crate) fn follow_once(
         mut self,
         scenario: &Scenario,
@@ -102,7 +104,7 @@ impl Simulation {
                 match since {
                     _ if !over || !calm.is_as(begun, &self) => since = None,
                     None => since = Some((unit, now)),
-                    // The plan has gone on, and all is as it would be there, too.
+                    // The upgrade has reached a later step, and the cluster still matches the fault-free run.
                     Some(step) if goes_on(step, unit) => return self.end_here(scenario),
                     Some(_) => {}
                 }
@@ -111,8 +113,8 @@ impl Simulation {
         Ok(Some((self.complete(scenario, watch)?, false)))
     }
 
-    /// Whether its only fault is due, and over as it strikes: what it befalls is not there, or the plan leaves it no occasion to
-    /// show. Nothing has to come back to how it would be, then.
+    /// Whether the run's only fault fires next and has no effect, because its target is absent or the rest of the
+    /// upgrade never encounters it. Such a run needs no recovery. May advance the run past the injection.
     fn is_spared(&mut self, scenario: &Scenario, calm: &Calm) -> Result<bool, InternalError> {
         let Some((at, strike)) = self.faults.only_one_to_come(&self.world) else { return Ok(false) };
         let is_idle = match strike.repair {
@@ -124,11 +126,11 @@ impl Simulation {
         }
         let events = self.events;
         self.advance(scenario, at + Span::nanos(1))?;
-        // Another event of the same moment may have given it something to befall.
+        // Another event at the same instant may have given the fault a target.
         Ok(self.events == events + 1 && !self.is_under_way(calm))
     }
 
-    /// What has come of it so far, unless that tells too little.
+    /// Ends the run now and evaluates it. `None` if the partial run is inconclusive.
     fn end_here(mut self, scenario: &Scenario) -> Result<Option<(Finished, bool)>, InternalError> {
         self.close(self.world.now())?;
         let ended = self.finish(scenario, &Ending::Completed, Limit::None)?;
@@ -140,8 +142,8 @@ impl Simulation {
         Ok(told.then_some((ended, true)))
     }
 
-    /// Whether something is still to come of the faults. A repair that mends nothing does not count; stale entries of
-    /// connection tracking do, since they lose requests once source ports come round again.
+    /// Whether the faults can still affect the run. A repair without effect does not count. Stale conntrack entries do,
+    /// because they drop requests once source ports are reused.
     fn is_under_way(&self, calm: &Calm) -> bool {
         self.faults.go_on(|mends| self.world.is_past(mends, &calm.end))
             || self.world.traffic().meets_stale_entries(self.world.now())

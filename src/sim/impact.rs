@@ -1,4 +1,4 @@
-//! The figures of a run that a proof compares with control runs.
+//! The metrics of a run that a proof compares with control runs, which have the same faults but no upgrade.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +9,8 @@ use crate::observe::handovers::Handover;
 use crate::world::ids::{AppId, FaultId};
 use crate::world::messages::fact::Unit;
 
-/// How long after the last control-plane step a handover can still begin because of it. An estimate: the longest
-/// graceful shutdown of an API server.
+/// How long after the last control-plane step a leader or API server handover can still begin because of it. An
+/// estimate: the longest graceful shutdown of an API server.
 const LAST_HANDOVER: Span = Span::secs(60);
 
 /// The harm to one workload's clients. Each figure is the highest among its client groups.

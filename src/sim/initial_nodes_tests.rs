@@ -1,4 +1,4 @@
-//! Strategies on nodes that start out on an older minor version, or cordoned.
+//! Tests of upgrade strategies on nodes that start out cordoned or on an older minor version.
 
 use super::{Simulation, Watch};
 use crate::scenario::parse;

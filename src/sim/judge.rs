@@ -1,4 +1,4 @@
-//! From a finished run to its outcome: figures, broken laws, verdict.
+//! Evaluates a finished run: its statistics, violated invariants and verdict.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use crate::world::messages::fact::{Fact, Loss, Unit};
 use crate::world::spec::{PlaneProbeSpec, Spec};
 use crate::world::store::ApiError;
 
-/// The outcome of a run, but for the steps of its upgrade.
+/// Builds the outcome of a run. The caller fills in the upgrade's steps.
 pub(super) fn outcome(
     scenario: &Scenario,
     run: &Simulation,
@@ -143,14 +143,14 @@ fn probes(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFigures>> 
     spec.probes.entries().map(of_probe).collect()
 }
 
-/// A law that was broken.
+/// Converts an invariant violation to a `Reason`, with its causal chain if there is a trace.
 fn reason(law: &str, breach: Breach, trace: Option<&Trace>) -> Reason {
     let at_s = breach.first.at.secs_f64();
     let cause = trace.map(|trace| cause(law, breach.first.event, trace)).unwrap_or_default();
     Reason { law: law.to_owned(), at_s, message: breach.message, cause }
 }
 
-/// The laws of the catalogue that were broken.
+/// The violations of the built-in invariants that the scenario checks.
 fn broken(
     scenario: &Scenario,
     run: &Simulation,
@@ -183,7 +183,7 @@ fn broken(
     reasons
 }
 
-/// The limit that the run reached, if any.
+/// The simulation limit (time or events) that the run reached, if any.
 fn reached(scenario: &Scenario, run: &Simulation, ending: &Ending, limit: Limit) -> Option<Reason> {
     let message = match limit {
         Limit::None => return None,
@@ -203,12 +203,12 @@ fn reached(scenario: &Scenario, run: &Simulation, ending: &Ending, limit: Limit)
     Some(Reason { law, at_s, message, cause: Vec::new() })
 }
 
-/// The chain that led to a law's first breach.
+/// The chain of events that led to an invariant's first violation.
 fn cause(law: &str, event: u64, trace: &Trace) -> Vec<String> {
     tell::chain(trace, |record| record.event == event && laws::shows(law, &record.fact))
 }
 
-/// One reason for each way in which requests were lost, each with the chain of its first loss.
+/// One `Reason` per cause of lost requests, each with the chain of events behind its first loss.
 fn losses(run: &Simulation, requests: &Requests, trace: Option<&Trace>) -> Vec<Reason> {
     let reason = |kind: Loss| {
         let message = requests.loss_message(kind)?;
@@ -372,7 +372,7 @@ fn pdb_block(run: &Simulation, blocker: &str) -> Option<PdbBlock> {
         .or_else(|| run.drivers.pdb_block())
 }
 
-/// The steps of the upgrade by their names; `labels` are those of the machines.
+/// Converts upgrade phases to their reported form. `labels` holds the node names, indexed by node id.
 pub(super) fn steps(steps: &[StepSpan], labels: &[&str], spec: &Spec) -> Vec<Step> {
     let label = |unit: Unit| match unit {
         Unit::Node(node) => labels.get(node.index()).copied().unwrap_or_default().to_owned(),

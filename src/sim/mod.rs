@@ -1,4 +1,4 @@
-//! Floor 6: one run. The loop, its limits, its outcome, its digest.
+//! A single simulation run: the event loop, its limits, its outcome and its digest.
 
 mod actors;
 mod branch;
@@ -35,5 +35,5 @@ pub use simulation::{Finished, InternalError, Simulation, Watch, run, settles_wi
 pub(crate) use state::Grain;
 pub use sweep::{Sweep, sweep};
 
-/// Version of the model: equal versions, scenarios and seeds give equal digests.
+/// Version of the simulation model. The same version, scenario and seed always give the same digest.
 pub const MODEL_VERSION: &str = "10";

@@ -1,4 +1,4 @@
-//! Keeps a run's whole history: facts, and which event scheduled which.
+//! Records the trace of a run: all trace events, and which simulation event scheduled which.
 
 use std::collections::BTreeMap;
 
@@ -10,21 +10,22 @@ use crate::world::components::etcd::Etcd;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::fact::Fact;
 
-/// A history under way.
+/// Collects the trace while a run is in progress.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Recorder {
     records: Vec<Heard>,
-    /// By which event each event was pushed; itself, where nobody did. Events pushed by one step have consecutive numbers.
+    /// For each event, the event that scheduled it, or itself if none did. Events scheduled by one step have
+    /// consecutive numbers.
     parents: Vec<u32>,
-    /// Places of rules that were older than the slices when they were programmed, and by how many changes.
+    /// For each record of a kube-proxy sync that used stale EndpointSlices: its index and the number of missed changes.
     behind: BTreeMap<u32, u32>,
-    /// Term and last entry of each etcd member, now and then.
+    /// Periodic samples of each etcd member's Raft term and last log index.
     logs: Vec<(Time, Vec<(u64, u64)>)>,
-    /// When they are looked at next.
+    /// When to take the next sample of the etcd logs.
     look_from: Time,
 }
 
-/// Members' logs grow with every write; a picture needs to know them this often.
+/// Interval between samples of the etcd logs. They grow with every write, but charts need no finer resolution.
 const LOGS_EVERY: Span = Span::secs(1);
 
 /// In a run with more nodes than this and more than [`DETAILED_PODS_MAX`] pods, routine kube-proxy syncs are not
@@ -61,7 +62,7 @@ impl Recorder {
         self.records.push(heard);
     }
 
-    /// A look at the members' logs, if it is time for one.
+    /// Samples the etcd members' logs if a sample is due.
     pub(super) fn look(&mut self, now: Time, etcd: &Etcd) {
         if now < self.look_from {
             return;
@@ -73,7 +74,7 @@ impl Recorder {
         }
     }
 
-    /// The history with labels for people.
+    /// Builds the finished trace, with human-readable names.
     pub(super) fn trace(self, world: &World, faults: Vec<String>) -> Trace {
         let event = |place: usize| self.records[place].event;
         let begins = |place: &usize| *place == 0 || event(place - 1) != event(*place);
@@ -96,10 +97,10 @@ impl Recorder {
     }
 }
 
-/// Changes of the users' rates that are kept; a wave of many days has more, which no picture could show.
+/// The most request rate changes that a trace keeps. Periodic traffic over many days has more than a chart can show.
 const RATES_MAX: usize = 10_000;
 
-/// Requests a second that all users send, from each moment on.
+/// The total request rate of all clients, at each time that it changes.
 fn rates(world: &World) -> Vec<(Time, Rate)> {
     let groups = &world.spec().groups;
     let all = |at: Time| groups.iter().fold(0_u64, |sum, group| sum.saturating_add(group.rate_at(at).micros()));

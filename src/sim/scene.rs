@@ -1,5 +1,5 @@
-//! What a fault would meet at a moment, without names. Two targets in the same situation are alike: what befalls one says
-//! what would befall the other.
+//! Describes the state of each fault target without naming it. Targets in the same state are equivalent, so a proof
+//! needs to inject a fault into only one of them.
 
 use std::collections::BTreeMap;
 
@@ -12,65 +12,66 @@ use crate::world::messages::fact::{StepPhase, Unit};
 use crate::world::spec::Spec;
 use crate::world::store::{Component, NodeReady};
 
-/// More than so many others of a kind make no difference: an app that has two ready pods elsewhere serves on.
+/// Counts of peers are capped at this value when targets are compared: a workload with two other Ready pods keeps
+/// serving.
 pub(super) const ENOUGH: u32 = 2;
 
-/// How far the plan has come with a machine.
+/// The upgrade status of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Progress {
-    /// Nothing was done to it yet.
+    /// The upgrade has not touched the node yet.
     Ahead,
-    /// Something is being done.
+    /// An upgrade phase is in progress on the node.
     UnderWay,
-    /// It is behind.
+    /// The node's latest upgrade phase has ended.
     Behind,
 }
 
-/// Where a target stands.
+/// The state of a fault target. Targets with equal values are equivalent. Pod and worker counts are capped at two.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Situation {
-    /// A machine of a worker group.
+    /// A worker node.
     Machine {
-        /// Its group.
+        /// The node's pool.
         group: PoolId,
-        /// How many others of it are Ready in its zone.
+        /// Number of other Ready nodes in the same pool and zone.
         neighbours: u32,
-        /// How far the plan has come with it.
+        /// The node's upgrade status.
         progress: Progress,
-        /// How many ready pods the worst off of its apps has elsewhere.
+        /// The fewest Ready pods that any workload on this node has on other nodes.
         elsewhere: u32,
-        /// Those apps, by what they are like.
+        /// The equivalence classes of the workloads with the fewest Ready pods on other nodes.
         apps: Vec<u32>,
     },
-    /// A pod.
+    /// A workload's pod.
     Pod {
-        /// What its app is like.
+        /// The equivalence class of the pod's workload.
         app: u32,
-        /// Whether it is Ready.
+        /// Whether the pod is Ready.
         ready: bool,
-        /// How many others are.
+        /// Number of other Ready pods of the workload.
         elsewhere: u32,
-        /// How far the plan has come with its machine.
+        /// The upgrade status of the pod's node.
         progress: Progress,
-        /// How many other machines are Ready in its zone, where it has a volume there.
+        /// For a pod with a zonal volume, the number of other Ready nodes in its pool and zone.
         neighbours: u32,
     },
-    /// An app, by what it is like and how many of its pods are Ready.
+    /// A workload: its equivalence class and its number of Ready pods.
     App(u32, u32),
-    /// A master.
+    /// A control-plane node.
     Master {
-        /// How far the plan has come with it.
+        /// The node's upgrade status.
         progress: Progress,
-        /// Whether its member, its controller manager and its scheduler lead.
+        /// Whether the node hosts the etcd leader, the active controller manager and the active scheduler.
         leads: [bool; 3],
-        /// How many other members serve.
+        /// Number of other etcd members that are serving.
         others: u32,
     },
-    /// There is only one of it.
+    /// A target that is unique or absent, and so has no state to compare.
     Alone,
 }
 
-/// A run at a moment, as faults find it.
+/// A snapshot of a run from which the state of each fault target can be read.
 pub struct Scene<'r> {
     run: &'r Simulation,
     likeness: &'r IdVec<AppId, u32>,
@@ -78,11 +79,11 @@ pub struct Scene<'r> {
     /// The node at each position of each node pool.
     machines: IdVec<PoolId, Vec<Option<NodeId>>>,
     ready: IdVec<AppId, u32>,
-    /// Ready machines by group and zone.
+    /// Number of Ready nodes by node group and zone.
     ready_in: BTreeMap<(Option<PoolId>, ZoneId), u32>,
 }
 
-/// How far the plan has come with each place of each group, the masters first.
+/// The upgrade status of each node position in each node group, control plane first.
 pub(super) struct Reached(Vec<Vec<Progress>>);
 
 impl Reached {
@@ -109,7 +110,7 @@ impl Simulation {
         Reached(groups)
     }
 
-    /// What faults would meet now. Apps of equal `likeness` are alike.
+    /// Takes a snapshot of the fault targets. `likeness` gives each workload's equivalence class.
     pub fn scene<'r>(&'r self, likeness: &'r IdVec<AppId, u32>) -> Scene<'r> {
         let (instances, progress) = (self.world.cloud().instances(), self.reached());
         let machines = self.world.spec().pools.ids().map(|pool| occupants(&self.world, Some(pool)));
@@ -131,7 +132,7 @@ impl Simulation {
 }
 
 impl Scene<'_> {
-    /// How many machines of a group the plan has still to come to, as far as that makes a difference.
+    /// The number of nodes in a group that the upgrade has not touched yet, capped at two.
     pub fn ahead(&self, group: Option<PoolId>) -> u32 {
         let spec = self.run.world.spec();
         let all = group.map_or(spec.control_plane.replicas, |pool| spec.pools[pool].count);
@@ -140,7 +141,7 @@ impl Scene<'_> {
         all.saturating_sub(touched).min(ENOUGH)
     }
 
-    /// Where a target stands.
+    /// The current state of a fault target.
     pub fn of(&self, target: Target) -> Situation {
         match target {
             Target::Machine { pool, slot } => self.machine(pool, slot),
@@ -164,7 +165,7 @@ impl Scene<'_> {
         }
     }
 
-    /// The apps of these pods.
+    /// The workload of each of these pods.
     pub fn apps_of(&self, pods: &[PodId]) -> Vec<AppId> {
         pods.iter().map(|pod| self.run.world.store().pods().app(*pod)).collect()
     }
@@ -203,7 +204,7 @@ impl Scene<'_> {
         Situation::Machine { group: pool, neighbours, progress, elsewhere: fewest, apps }
     }
 
-    /// How many other machines of its group are Ready in a machine's zone, as far as that makes a difference.
+    /// The number of other Ready nodes in the same pool and zone, capped at `ENOUGH`.
     fn neighbours(&self, node: NodeId) -> u32 {
         let instances = self.run.world.cloud().instances();
         let place = |node: NodeId| (instances[node].pool, instances[node].zone);
@@ -223,8 +224,8 @@ impl Scene<'_> {
     }
 }
 
-/// What each app is like: apps that differ in their names, their requests a second and in replicas beyond what makes a
-/// difference have the same number.
+/// Assigns each workload an equivalence class. Workloads share a class if they differ only in name, request rate,
+/// resource requests, or replicas beyond three.
 pub fn likeness(spec: &Spec) -> IdVec<AppId, u32> {
     let mut known: Vec<String> = Vec::new();
     let number = |app: AppId| {

@@ -1,4 +1,5 @@
-//! The loop: events in order, each stepped by the world or decided on by an actor, facts to observers.
+//! The event loop: dispatches events in order to the cluster model or an actor, and passes the resulting trace events
+//! to the observers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,29 +29,29 @@ use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, ProbeId};
 use crate::world::messages::fact::Fact;
 use crate::world::spec::{AppSpec, BudgetSpec, MachineSpec, NodeGroupSpec, Spec};
 
-/// More events than this at one moment mean that two parts of the model set each other off without end.
+/// More events than this at one simulated instant indicate an infinite loop in the model.
 const EVENTS_AT_ONCE_MAX: u64 = 1_000_000;
 
-/// Events between two reports of progress: some milliseconds, as a rule.
+/// Number of events between progress reports, typically a few milliseconds of wall-clock time.
 const LOOK_UP: u64 = 16_384;
 
-/// The longest wait of any recurring process: the kubelet's restart back-off (`MaxContainerBackOff`), twice over.
+/// Twice the longest wait of any recurring process, which is the kubelet's restart back-off (`MaxContainerBackOff`).
 const CYCLE_MAX: Span = Span::mins(10);
-/// Longer than anybody beside the plan takes for a whole turn: a cluster-autoscaler gives a machine up after 15 min and
-/// leaves its group alone for up to 30 min; an auto-repair drains for an hour.
+/// Upper bound on one cycle of a background actor. The cluster-autoscaler gives up on a node after 15 min and backs off
+/// from its group for up to 30 min. Node auto-repair drains for an hour.
 const BESIDE_CYCLE: Span = Span::mins(60);
 
-/// What is heard before the first event and after the last.
+/// The event number given to trace events that occur before the first or after the last simulation event.
 const OUTSIDE: u64 = u32::MAX as u64;
 
-/// What somebody wants to see of a run while it goes on and beside its outcome.
+/// Options for tracing, monitoring and cancelling a run.
 #[derive(Clone, Copy, Default)]
 pub struct Watch<'a> {
-    /// Keep the whole history, for drawings and explanations.
+    /// Whether to record the full trace, which charts and explanations need.
     pub trace: bool,
-    /// Called now and then with the simulated time passed, in seconds.
+    /// Called periodically with the elapsed simulated time, in seconds.
     pub progress: Option<&'a dyn Fn(f64)>,
-    /// Looked at before the run and now and then: once it is true, the run ends without an outcome.
+    /// Cancellation flag, checked before and during the run. Once it is set, the run ends without an outcome.
     pub stop: Option<&'a AtomicBool>,
 }
 
@@ -63,46 +64,46 @@ impl Watch<'_> {
 /// A run that has ended.
 #[derive(Clone, Debug)]
 pub struct Finished {
-    /// What it found.
+    /// The verdict and statistics of the run.
     pub outcome: Outcome,
-    /// Its whole history, if it was asked for.
+    /// The full trace, if it was requested.
     pub trace: Option<Trace>,
 }
 
-/// A run without an outcome.
+/// Why a run produced no outcome.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum InternalError {
-    /// The scenario's cluster was never healthy: nothing can be said about an upgrade of it.
+    /// The scenario's cluster never became healthy, so its upgrade cannot be evaluated.
     #[error("the cluster never became healthy: {0}")]
     NeverHealthy(#[from] NeverHealthy),
-    /// The simulator broke one of its own invariants: a bug of ours.
+    /// A simulator self-check failed. This is a bug in the simulator.
     #[error("simulator self-check failed: {broken} (seed {seed})")]
     Broken {
-        /// The rule.
+        /// The self-check that failed.
         broken: Broken,
-        /// The seed that shows it.
+        /// The seed that reproduces the failure.
         seed: u64,
     },
-    /// [`Watch::stop`] was set: nothing can be said about a run that did not come to its end.
+    /// The run was cancelled through [`Watch::stop`].
     #[error("the simulation was stopped at simulated time {at}")]
     Stopped {
-        /// The simulated time it had come to.
+        /// The simulated time at which the run was cancelled.
         at: Time,
     },
 }
 
-/// How a run ended.
+/// The simulation limit that ended a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Limit {
-    /// By itself.
+    /// The run ended without reaching a limit.
     None,
-    /// Simulated time.
+    /// The simulated time limit.
     Horizon,
-    /// Number of events.
+    /// The limit on the number of events.
     Events,
 }
 
-/// A run under way: plain data that clones, so that a proof can fork it.
+/// A run in progress. It can be cloned, so that a proof can fork it.
 #[derive(Clone, Debug)]
 pub struct Simulation {
     pub(super) world: World,
@@ -119,18 +120,18 @@ pub struct Simulation {
     digest: Digest,
     recorder: Option<Recorder>,
     demands: Arc<[Demand]>,
-    /// A plan that only waits for something to change, while nothing new was reached for this long, has stalled.
+    /// An upgrade that only waits for a change counts as stalled after this long without progress.
     stall_after: Span,
-    /// Of its outcome only what proofs add up is wanted.
+    /// Whether to compute only the parts of the outcome that a proof aggregates.
     pub(super) brief: bool,
     names: Arc<Names>,
     pub(super) events: u64,
     pub(super) seed: u64,
-    /// Events so far at this moment.
+    /// The current instant and the number of events processed at it, to detect infinite loops.
     at_once: (Time, u64),
 }
 
-/// Stable names of apps, groups and pools, hashed once.
+/// Precomputed name hashes of workloads, client groups, node pools and synthetic probes, for the digest.
 #[derive(Clone, Debug)]
 struct Names {
     apps: IdVec<AppId, Name>,
@@ -139,7 +140,7 @@ struct Names {
     probes: IdVec<ProbeId, Name>,
 }
 
-/// Names for the digest, read from a world.
+/// Resolves object ids to stable names for the digest.
 struct NamedWorld<'a>(&'a World, &'a Names);
 
 impl Named for NamedWorld<'_> {
@@ -166,9 +167,9 @@ impl Named for NamedWorld<'_> {
 /// Runs a scenario with one seed, exactly as written. Unlike [`Scenario::run`], it ignores gaps and assumptions.
 ///
 /// # Errors
-/// When the cluster could not be healthy, the simulator broke an invariant of its own, or the run was to stop.
+/// If the cluster cannot become healthy, a simulator self-check fails, or the run is cancelled.
 pub fn run(scenario: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, InternalError> {
-    // Placing the pods of a large cluster takes long, and looks at nothing.
+    // Check first: scheduling the initial pods of a large cluster is slow and cannot be cancelled.
     if watch.is_stopped() {
         return Err(InternalError::Stopped { at: Time::ZERO });
     }
@@ -176,10 +177,10 @@ pub fn run(scenario: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished,
 }
 
 impl Simulation {
-    /// A run at time zero.
+    /// Creates a run at time zero.
     ///
     /// # Errors
-    /// When the cluster could not be healthy.
+    /// If the cluster cannot become healthy.
     pub fn new(scenario: &Scenario, seed: u64, trace: bool) -> Result<Simulation, InternalError> {
         let spec = Arc::clone(&scenario.spec);
         let mut world = World::begin_with(Arc::clone(&spec), Arc::clone(&scenario.layout), seed)?;
@@ -219,15 +220,15 @@ impl Simulation {
             seed,
             at_once: (Time::ZERO, 0),
         };
-        // What is so from the start is heard at the start.
+        // Pass the trace events that describe the initial state to the observers.
         let pushed = simulation.world.effects().queue.pushed();
         simulation.hear(OUTSIDE, pushed)?;
         simulation.ask_own(OUTSIDE);
         Ok(simulation)
     }
 
-    /// The same run, whose outcome leaves out what no proof adds up: how long answers took, how many are under way at the
-    /// end, what each app had, and the steps of the upgrade.
+    /// Omits the results that a proof does not aggregate: latencies, requests in flight at the end, per-workload
+    /// statistics and upgrade steps.
     pub(crate) fn briefly(mut self) -> Simulation {
         self.brief = true;
         self.harms = self.harms.filter(|_| self.accepts_findings);
@@ -271,8 +272,8 @@ impl Simulation {
         }
     }
 
-    /// When a run ends whose plan has ended, and whose tail is over at `end`: an app that is not available is waited for, as
-    /// long as it can still come back. It depends on nothing that traffic does.
+    /// When to stop a run whose upgrade finished at `ended` and whose observation period lasts until `end`. The run is
+    /// extended while an unavailable workload can still recover. The result does not depend on client traffic.
     fn last_moment(&self, ended: Option<Time>, end: Time) -> Time {
         let is_down = || availability::down(&self.figures, self.world.spec()).next().is_some();
         match ended {
@@ -282,7 +283,7 @@ impl Simulation {
         }
     }
 
-    /// Says how far it has come, and ends if that is wanted.
+    /// Reports progress, and returns an error if the run was cancelled.
     pub(super) fn look_up(&self, watch: Watch<'_>) -> Result<(), InternalError> {
         if let Some(progress) = watch.progress {
             progress(self.world.now().secs_f64());
@@ -293,8 +294,8 @@ impl Simulation {
         }
     }
 
-    /// How and when the plan has ended, if it has before the next event. A stall is dated by the plan alone, so that
-    /// events of others, of traffic among them, do not move it.
+    /// When and how the upgrade ended, if it does so before the event at `next`. Unrelated events, such as client
+    /// traffic, do not affect the time of a stall.
     #[inline]
     pub(super) fn ending(&mut self, next: Time) -> Option<(Time, Ending)> {
         let goes_on = self.drivers.ended().is_none() && next <= self.figures.last_progress + self.stall_after;
@@ -367,7 +368,7 @@ impl Simulation {
         InternalError::Broken { broken, seed: self.seed }
     }
 
-    /// Observers hear what a step has put out.
+    /// Passes the trace events of one simulation event to the observers.
     fn hear(&mut self, event: u64, pushed: u64) -> Result<(), InternalError> {
         let now = self.world.now();
         let scheduled = self.world.effects().queue.pushed();
@@ -409,13 +410,13 @@ impl Simulation {
         }
     }
 
-    /// Asks the laws of one's own.
+    /// Evaluates the user-defined invariants.
     fn ask_own(&mut self, event: u64) {
         let truth = Truth::new(self.world.now(), &self.figures, self.world.store(), self.world.spec());
         self.own.ask(&truth, event);
     }
 
-    /// The run ends at this moment: traffic is settled, observers hear the rest, invariants are checked once more.
+    /// Ends the run at `at`: settles the traffic, flushes the remaining trace events and runs the final self-checks.
     pub(super) fn close(&mut self, at: Time) -> Result<(), InternalError> {
         let at = if at == Time::NEVER { self.world.now() } else { at };
         let pushed = self.world.effects().queue.pushed();
@@ -450,7 +451,8 @@ impl Simulation {
         if self.brief {
             return Ok(Finished { outcome, trace });
         }
-        // Where there are many machines there are many steps: the world makes room for them, labels in one piece.
+        // A large cluster has many steps. To limit peak memory, copy the node names into one string and drop the world
+        // first.
         let labels: Vec<&str> = self.world.cloud().instances().iter().map(|instance| instance.label.as_str()).collect();
         let labels = labels.join("\n");
         let steps = self.figures.steps;
@@ -460,7 +462,7 @@ impl Simulation {
     }
 }
 
-/// What each budget demands when all pods of its apps are there. Percentages round up.
+/// The healthy pods that each PodDisruptionBudget requires at the full replica count. Percentages round up.
 fn demands(spec: &Spec) -> Arc<[Demand]> {
     let demand = |budget: &BudgetSpec| {
         let replicas: u32 = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
@@ -471,11 +473,11 @@ fn demands(spec: &Spec) -> Arc<[Demand]> {
     spec.budgets.iter().map(demand).collect()
 }
 
-/// Longer than anything in this cluster takes once it has begun: a pod's way out and in, a machine's, a loss noticed.
+/// An upper bound on how long the cluster takes to settle: to detect a lost node, replace it and replace its pods.
 pub fn settles_within(spec: &Spec) -> Span {
     let most = |dist: &Dist| dist.max().unwrap_or_else(|| dist.quantile(Ratio::from_ppm(999_999)));
     let machine = |machine: &MachineSpec, group: &NodeGroupSpec| {
-        // A group whose launches were refused asks again after a pause.
+        // A node group retries a failed launch after a back-off.
         group.retry.1
             + most(&machine.shutdown)
             + most(&machine.launch)

@@ -1,52 +1,52 @@
-//! How a cluster stands at a moment, without names: what tells that nothing is left of a fault.
+//! A summary of cluster health without object names, used to detect that a run has recovered from a fault.
 
 use super::scene::{ENOUGH, Progress};
 use super::simulation::Simulation;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::store::{Component, NodeReady};
 
-/// How closely pods must stand as they would without the fault.
+/// How closely the pods must match those of the fault-free run for a run to count as recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Grain {
-    /// As many on as many machines, with which the plan has come as far.
+    /// Each workload has the same Ready pod counts per node, on nodes with the same upgrade status.
     Machines,
-    /// No app has fewer, or fewer to spare. Among hundreds of pods some always land elsewhere after a fault, as they do with
-    /// another seed.
+    /// No workload has fewer Ready pods or less redundancy. Used for large clusters, where some pods always land on
+    /// other nodes after a fault, just as they do with another seed.
     Apps,
 }
 
-/// How a cluster stands.
+/// The health of the control plane, the nodes and the workloads at one time.
 #[derive(Clone, Debug)]
 pub(super) struct State {
     plane: Plane,
     pods: Pods,
 }
 
-/// Nodes and the control plane.
+/// The health of the nodes and the control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Plane {
-    /// Nodes that are Ready, and those of them that take pods.
+    /// Number of Ready nodes, and how many of them are schedulable.
     nodes: (usize, usize),
-    /// API servers that are ready, and etcd members that serve.
+    /// Number of ready API servers and of serving etcd members.
     masters: (usize, usize),
     /// Whether a controller manager and a scheduler hold their leases.
     leases: [bool; 2],
-    /// Clients of the API whose writes are not stored.
+    /// Number of API clients whose writes currently cannot be stored.
     unserved: usize,
 }
 
-/// Ready pods, app by app.
+/// The Ready pods of each workload.
 #[derive(Clone, Debug)]
 enum Pods {
     Machines(Vec<Hosts>),
     Apps(Vec<Strength>),
 }
 
-/// How many ready pods of an app each of its machines has, by how far the plan has come with it; in order.
+/// For each node that hosts a workload: its upgrade status and the workload's Ready pods on it. Sorted.
 type Hosts = Vec<(Progress, u32)>;
 
-/// An app's ready pods, and how many are left without any one machine that the plan is not done with, as far as that makes
-/// a difference.
+/// A workload's Ready pods, and how many remain (capped at `ENOUGH`) after losing any one node that has yet to be
+/// upgraded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Strength {
     ready: u32,
@@ -74,7 +74,7 @@ impl State {
         State { plane: Plane::of(run), pods }
     }
 
-    /// Whether another run stands as well.
+    /// Whether `run` is currently as healthy as this state.
     pub(super) fn is_met_by(&self, run: &Simulation) -> bool {
         self.plane == Plane::of(run)
             && match &self.pods {
@@ -104,7 +104,7 @@ impl Plane {
     }
 }
 
-/// Those of each app.
+/// The distribution of Ready pods over nodes, for each workload.
 fn hosts(run: &Simulation) -> impl Iterator<Item = Hosts> {
     let (store, machines, reached) = (run.world.store(), run.world.cloud().instances(), run.reached());
     let mut nodes: Vec<NodeId> = Vec::new();

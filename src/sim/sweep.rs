@@ -1,4 +1,4 @@
-//! Many seeds of one scenario, side by side, as if one after another.
+//! Runs many seeds of one scenario in parallel, with the same result as running them in sequence.
 
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -9,20 +9,20 @@ use super::outcome::{Outcome, Verdict};
 use super::simulation::{Watch, run};
 use crate::scenario::Scenario;
 
-/// Seeds for each thread in one round. A round is added up before the next begins, so that memory does not grow with
-/// the number of seeds; it is long enough that threads hardly wait for each other at its end.
+/// Seeds per thread in one batch. Each batch is aggregated before the next starts, which bounds memory. The size is
+/// large enough that threads rarely idle at the end of a batch.
 const ROUND: u64 = 256;
 
-/// What many seeds found together: integers, added up in the order of the seeds.
+/// The totals over many seeds, aggregated in seed order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sweep {
-    /// Runs in which the plan holds.
+    /// Number of runs with the verdict `holds`.
     pub holds: u64,
-    /// Runs that refute the plan.
+    /// Number of runs with the verdict `refuted`.
     pub refuted: u64,
-    /// Runs that a limit ended before an answer.
+    /// Number of runs that reached a simulation limit without a verdict.
     pub undecided: u64,
-    /// Events of all runs.
+    /// Total number of simulation events.
     pub events: u64,
     /// Requests sent in all runs.
     pub sent: u64,
@@ -30,23 +30,23 @@ pub struct Sweep {
     pub lost: u64,
     /// Hash of the runs' digests in the order of their seeds, 32 hexadecimal digits.
     pub digest: String,
-    /// Seeds that are no part of the figures above: they ended in an error of the simulator's own.
+    /// Seeds that ended in a simulator error. They are not included in the totals.
     pub failed: Vec<Failed>,
 }
 
-/// A seed without an outcome.
+/// A seed whose run ended in a simulator error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failed {
-    /// The seed.
+    /// The seed of the failed run.
     pub seed: u64,
-    /// The broken invariant, or what the code panicked with.
+    /// The error or panic message.
     pub why: String,
 }
 
-/// Runs these seeds on `jobs` threads; 0 means one for each processor. Their number changes nothing in what is found.
+/// Runs these seeds on `jobs` threads, or one per processor if `jobs` is 0. The result does not depend on `jobs`.
 ///
 /// # Errors
-/// When the operating system does not give the threads.
+/// If the threads cannot be created.
 pub fn sweep(scenario: &Scenario, seeds: Range<u64>, jobs: usize) -> Result<Sweep, rayon::ThreadPoolBuildError> {
     let one = |seed| match run(scenario, seed, Watch::default()) {
         Ok(finished) => Ok(Kept::of(&finished.outcome)),
@@ -55,7 +55,7 @@ pub fn sweep(scenario: &Scenario, seeds: Range<u64>, jobs: usize) -> Result<Swee
     sweep_by(one, seeds, jobs)
 }
 
-/// The part of an outcome that a sweep adds up.
+/// The fields of an outcome that a sweep aggregates.
 struct Kept {
     verdict: Verdict,
     events: u64,
@@ -118,7 +118,6 @@ impl Sweep {
     }
 }
 
-/// What a panic said.
 fn said(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("the simulator panicked without a message").to_owned()
