@@ -1,7 +1,8 @@
-//! Alike faults: the same kind, at targets in the same situation, at moments of the same sort. One stands for its class.
+//! Equivalence classes of fault injections: the same fault kind, on targets in the same state, at similar points of the
+//! upgrade. A few representatives are run for each class.
 //!
-//! That a class is one is a judgement of ours, not a theorem: machines that look alike have each a luck of their own. So
-//! some of those that were left out, drawn evenly, are run all the same, and the report says what they came to.
+//! Equivalence is a heuristic, because similar nodes still have independent random timings. A uniform sample of all
+//! injections is therefore run to the end as a cross-check, and the report shows its result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,48 +17,48 @@ use crate::world::ids::AppId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
 
-/// About so many placements are run to the end whatever is known of their like.
+/// Approximate number of injections that are run to the end as a cross-check, regardless of their class.
 const CHECKED: u64 = 64;
-/// Up to so many placements each is run: that takes seconds.
+/// If there are at most this many injections, all are run, which takes only seconds.
 const FEW: u64 = 40_000;
 
-/// Which placements of a fault are run, and how far.
+/// Which fault injections are simulated, and for how long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// Some of each class of alike ones, until the fault is over, and a sample to the end.
+    /// Run representatives of each equivalence class until the cluster recovers, and a random sample to the end.
     Classes,
-    /// Every one, to the end.
+    /// Run every injection to the end of the upgrade.
     Every,
 }
 
-/// How a search goes about its question.
+/// Options for how a proof searches: coverage, early termination and sharding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Manner {
-    /// Which placements of a fault are run.
+    /// Which fault injections are simulated.
     pub reach: Reach,
-    /// Whether it ends with the first batch that refutes the plan, and shows that run as it is.
+    /// Whether to stop after the first batch that refutes the plan, and report that run without minimizing it.
     pub fail_fast: bool,
-    /// Which part of the batches is run here; the others are taken for sound. What comes of it is no proof, but a journal
-    /// for one.
+    /// The shard of batches to run. Other batches are treated as passing, so the result is not a proof: it only fills a
+    /// journal for the merge.
     pub part: Option<Part>,
 }
 
-/// One of several equal parts of a search.
+/// One of several equal shards of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Which, from 1.
+    /// The shard's number, starting at 1.
     pub number: u32,
-    /// Of how many.
+    /// The total number of shards.
     pub of: u32,
 }
 
 impl Part {
-    /// Whether a batch belongs to it: by its name, so that every process says the same.
+    /// Whether a batch belongs to this shard. Decided by the hash of its name, so that all processes agree.
     pub(super) fn has(self, batch: &str) -> bool {
         self.is_of(Name::new(batch).0)
     }
 
-    /// Whether a seed of a comparison belongs to it: they take turns, so that all parts take about as long.
+    /// Whether a seed of a comparison belongs to this shard. Seeds are assigned round-robin to balance the load.
     pub(super) fn has_seed(self, seed: u64) -> bool {
         self.is_of(seed.saturating_sub(1))
     }
@@ -73,71 +74,72 @@ impl Default for Manner {
     }
 }
 
-/// What becomes of a placement.
+/// Whether and how one fault injection is simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Lot {
-    /// It is run, for itself and its class.
+    /// Simulated as a representative of its equivalence class.
     Stands,
-    /// It is run to the end, to see whether that finds more.
+    /// Simulated to the end of the upgrade, to cross-check the shortcuts.
     Checks,
-    /// Another stands for it.
+    /// Skipped, because an equivalent injection is simulated.
     Alike,
 }
 
-/// A moment of the run without a fault.
+/// A point in the fault-free run at which faults are injected.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Moment<'a> {
-    /// The phase that has just begun.
+    /// The upgrade phase that the point belongs to, if any.
     pub(super) begun: Option<&'a Begun>,
-    /// At its start, in its middle or at its end.
+    /// The position within the phase: 0 for the start, 1 for the middle, 2 for the end.
     pub(super) part: usize,
-    /// What changes just then.
+    /// The leader or endpoint change that the point is next to, if any.
     pub(super) beside: Option<&'a Beside>,
 }
 
-/// What moments have in common.
+/// The properties that equivalent injection points share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Sort {
     phase: Option<StepPhase>,
     group: Option<Group>,
-    /// How many machines of the group the plan has still to come to.
+    /// Number of nodes in the group that the upgrade has not touched yet.
     ahead: u32,
     part: usize,
-    /// A member leads anew; a lease is taken; an endpoint changes; that was before.
+    /// Whether the point is next to an etcd leader change, a lease acquisition or an endpoint change, and whether it
+    /// comes after that change.
     changes: [bool; 4],
 }
 
-/// Whose phase it is.
+/// The node group that an upgrade phase belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Group {
     Masters,
     Pool(usize),
-    /// The cluster as a whole, or a machine beyond its group's size.
+    /// The cluster as a whole, or a surge node.
     Other,
 }
 
-/// The classes that were met.
+/// Counts the injections seen in each equivalence class, and decides which ones to simulate.
 pub(super) struct Classes {
     reach: Reach,
     likeness: IdVec<AppId, u32>,
-    /// Each fault's kind and target, by their places.
+    /// The kind index and target index of each fault.
     aimed: Vec<(usize, usize)>,
     targets: Vec<Target>,
     situations: BTreeMap<Situation, u32>,
     sorts: BTreeMap<Sort, u32>,
     kinds: usize,
-    /// How many placements of each class there were: by sort of moment, then by situation, by whether the target's own app
-    /// changes, and by kind.
+    /// Injections seen per class. Indexed by class of injection point, then by target state, whether the target's
+    /// workload has an endpoint change, and fault kind.
     met: Vec<Vec<u32>>,
-    /// The numbers of the placements that were drawn and are still to come, the next one last.
+    /// The indices of the remaining injections in the cross-check sample, in descending order.
     drawn: Vec<u64>,
-    /// Placements so far, and how many there will be.
+    /// Number of injections seen so far. `of` is the expected total.
     seen: u64,
     of: u64,
 }
 
 impl Classes {
-    /// None yet, for so many placements of these.
+    /// Creates empty classes for the faults in `aimed`, of which `of` injections are expected in total.
     pub(super) fn new(reach: Reach, aimed: &[Aimed], spec: &Spec, seed: u64, of: u64) -> Classes {
         let (mut kinds, mut targets) = (Vec::new(), Vec::new());
         let places =
@@ -160,7 +162,8 @@ impl Classes {
         }
     }
 
-    /// What becomes of each fault at each of these moments, as the run is now.
+    /// Decides for each of these injection points and each fault whether to simulate it, given the current state of
+    /// `run`.
     pub(super) fn lots(&mut self, run: &Simulation, moments: &[Moment<'_>]) -> Vec<Vec<Lot>> {
         if self.reach == Reach::Every || moments.is_empty() {
             return vec![vec![Lot::Stands; self.aimed.len()]; moments.len()];
@@ -212,7 +215,7 @@ fn sort(moment: &Moment<'_>, scene: &Scene<'_>) -> Sort {
     Sort { phase, group, ahead: ahead.unwrap_or_default(), part: moment.part, changes }
 }
 
-/// Whether the target belongs to one of these apps.
+/// Whether the target is one of these workloads or one of their pods.
 fn is_of(target: Target, apps: &[AppId]) -> bool {
     match target {
         Target::Pod { app, .. } | Target::App(app) => apps.contains(&app),
@@ -220,7 +223,8 @@ fn is_of(target: Target, apps: &[AppId]) -> bool {
     }
 }
 
-/// Whether this one of its class is run: the first, the 4th, the 16th and so on, since each has a luck of its own.
+/// Whether the `met`-th member of a class is simulated: the 1st, 4th, 16th and so on, because random timings still
+/// differ within a class.
 fn stands(met: u32) -> bool {
     met.is_power_of_two() && met.trailing_zeros().is_multiple_of(2)
 }

@@ -1,43 +1,44 @@
-//! What is asked of a proof.
+//! The options of a proof.
 
 use crate::config::nearest;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
 use crate::scenario::Own;
 
-/// What is asked of a proof.
+/// The options of a proof: which faults to inject, what to check, and the statistical target.
 #[derive(Clone, Debug)]
 pub struct Ask {
-    /// Up to so many faults at once.
+    /// The maximum number of faults in one run.
     pub faults: u32,
-    /// Of these kinds, in the order of the catalogue.
+    /// The fault kinds to inject, in catalog order.
     pub kinds: Vec<&'static FaultEntry>,
-    /// The laws that the verdict goes by; `None`: those of the scenario.
+    /// The invariants to check. `None` selects those of the scenario.
     pub laws: Option<Vec<&'static str>>,
-    /// Most seeds for each number of faults.
+    /// The maximum number of seeds for each number of faults.
     pub seeds: u64,
-    /// The rate of failure that seeds are to exclude.
+    /// The highest acceptable fraction of failing runs.
     pub bound: f64,
-    /// With which confidence.
+    /// The confidence level at which the failure rate must be shown to be below `bound`.
     pub confidence: f64,
-    /// Whether the scenario is checked before anything is run.
+    /// Whether to run the static checks before simulating.
     pub statics: bool,
-    /// Faults an hour of the upgrade, by which numbers of faults are weighed; `None`: none is said to be likelier.
+    /// The expected faults per hour of upgrade, used to weight each number of faults by its probability. `None`
+    /// disables the weighting.
     pub faults_per_hour: Option<f64>,
 }
 
-/// Most faults at once: all larger numbers would only be sampled thinly.
+/// The limit on faults in one run. Higher numbers could only be sampled sparsely.
 pub const FAULTS_MAX: u32 = 4;
 
-/// Most seeds for each number of faults: some days of work.
+/// The limit on seeds for each number of faults, which takes a few days to run.
 pub const SEEDS_MAX: u64 = 1_000_000_000;
 
-/// Most faults an hour: beyond, an upgrade of some minutes meets more at once than are looked at.
+/// The limit on faults per hour. At higher rates, an upgrade of a few minutes sees more faults than a proof injects.
 pub const RATE_MAX: f64 = 3_600.0;
 
 impl Default for Ask {
-    /// What `rollproof prove` asks without options: each single fault of the independent kinds at every moment, and seeds
-    /// until a rate of failure of 0.1 % is excluded with 95 %.
+    /// The defaults of `rollproof prove`: inject each independent fault kind at every injection point, and sample seeds
+    /// until the failure rate is below 0.1% at 95% confidence.
     fn default() -> Ask {
         Ask {
             faults: 1,
@@ -53,7 +54,8 @@ impl Default for Ask {
 }
 
 impl Ask {
-    /// What is out of its range, if anything is. The command line refuses it by itself; a certificate may hold anything.
+    /// Describes the first option that is out of range, if any. Needed for options read from a proof certificate, which
+    /// the command line has not validated.
     pub fn mistake(&self) -> Option<String> {
         let share = |share: f64| share > 0.0 && share < 1.0;
         if self.faults > FAULTS_MAX {
@@ -76,38 +78,38 @@ impl Ask {
     }
 }
 
-/// No kind and no set of kinds has this name.
+/// The error for an unknown fault kind or fault set.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown fault kind or fault set `{name}`")]
 pub struct UnknownKind {
-    /// The name that was asked for.
+    /// The unknown name.
     pub name: String,
-    /// The name that was probably meant.
+    /// The most similar known name, if any.
     pub nearest: Option<&'static str>,
 }
 
-/// No law has this name.
+/// The error for an unknown invariant.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown invariant `{name}`")]
 pub struct UnknownLaw {
-    /// The name that was asked for.
+    /// The unknown name.
     pub name: String,
-    /// The name that was probably meant.
+    /// The most similar known name, if any.
     pub nearest: Option<&'static str>,
 }
 
-/// The kinds that these names stand for: kinds, or sets of them.
+/// Resolves names of fault kinds and fault sets to fault kinds.
 ///
 /// # Errors
-/// With the first name that stands for none.
+/// Returns the first unknown name.
 pub fn kinds(names: &[String]) -> Result<Vec<&'static FaultEntry>, UnknownKind> {
     kinds_with(names, &Own::default())
 }
 
-/// The kinds that these names stand for, where the program adds this to the catalogues.
+/// Resolves names of fault kinds and fault sets, including the custom kinds in `own`.
 ///
 /// # Errors
-/// With the first name that stands for none.
+/// Returns the first unknown name.
 pub fn kinds_with(names: &[String], own: &Own) -> Result<Vec<&'static FaultEntry>, UnknownKind> {
     let sets = || FaultSet::ALL.map(FaultSet::name).into_iter();
     let known = || own.all_faults().map(|kind| kind.entry.name).chain(sets());
@@ -121,10 +123,10 @@ pub fn kinds_with(names: &[String], own: &Own) -> Result<Vec<&'static FaultEntry
     Ok(own.all_faults().filter(asked).collect())
 }
 
-/// The laws of these names.
+/// Resolves names of built-in invariants.
 ///
 /// # Errors
-/// With the first name that stands for none.
+/// Returns the first unknown name.
 pub fn laws(names: &[String]) -> Result<Vec<&'static str>, UnknownLaw> {
     let known = || laws::CATALOG.iter().map(laws::Law::name);
     let law = |name: &String| {

@@ -1,4 +1,4 @@
-//! What proofs found when their results were accepted: a change that makes a plan worse is told from one that does not.
+//! Baselines: accepted proof results against which later proofs are checked for regressions.
 
 use std::collections::BTreeMap;
 
@@ -8,32 +8,32 @@ use super::risk::StoredRisk;
 use super::{Ask, Proof};
 use crate::sim::outcome::Verdict;
 
-/// Accepted results, by plan.
+/// The accepted proof results of each upgrade plan.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Baseline {
-    /// Of these keys: 1.
+    /// Version of the file format, currently 1.
     pub schema: u32,
-    /// By scenario and strategy, such as `book-ch18 kops-1.15`.
+    /// The results by scenario and strategy, such as `book-ch18 kops-1.15`.
     pub plans: BTreeMap<String, Accepted>,
 }
 
-/// What was accepted of a plan: the worst of all its runs.
+/// The accepted result of one upgrade plan: the worst values over all runs of its proof.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Accepted {
-    /// What the proof was asked: faults, kinds, laws, seeds, and which version of the model answered. Figures of different
-    /// questions are not compared.
+    /// The proof's options (faults, kinds, invariants, seeds) and the model version. Results with different options are
+    /// not compared.
     pub asked: String,
-    /// Whether something refuted it.
+    /// Whether the verdict was `refuted`.
     pub refuted: bool,
-    /// Refuting runs, by number of faults.
+    /// Number of failing runs, by number of injected faults.
     pub refuting: BTreeMap<u32, u64>,
-    /// Most requests lost in a run.
+    /// The most requests lost in any run.
     pub lost: u64,
-    /// Longest exposure of a run, seconds, to the millisecond.
+    /// The longest time at risk of dropping requests in any run, in seconds, rounded up to a millisecond.
     pub exposed_s: f64,
-    /// Smallest margin of etcd's quorum; none where it cannot be observed.
+    /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin: Option<i64>,
-    /// Whether its time was over before its end: what it had not come to says nothing against a later proof.
+    /// Whether the proof ran out of time. Its figures are then incomplete, and are not compared with later proofs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
 }
@@ -44,7 +44,7 @@ pub struct Accepted {
 #[serde(default)]
 #[non_exhaustive]
 pub struct AcceptedRisks {
-    /// The accepted flaws that take a fault.
+    /// The accepted flaws that need an injected fault to appear.
     pub flaws: BTreeMap<String, Vec<StoredRisk>>,
     /// The accepted residual risks.
     pub residual_risks: BTreeMap<String, Vec<StoredRisk>>,
@@ -101,7 +101,7 @@ impl BaselineFile {
     }
 }
 
-/// Comes between the question and the version of the model that answered it. Version 1 did not say so.
+/// Separates the proof options from the model version in `Accepted::asked`. Entries of model version 1 lack it.
 const MODEL: &str = ", model ";
 
 impl Default for Baseline {
@@ -110,12 +110,12 @@ impl Default for Baseline {
     }
 }
 
-/// The name of a proof's plan in a baseline.
+/// The key of a proof in a baseline: its scenario name and strategy.
 pub fn plan_of(proof: &Proof) -> String {
     format!("{} {}", proof.scenario.name, proof.strategy)
 }
 
-/// What is asked of a proof, on one line.
+/// Formats the options of a proof on one line, as a baseline stores them.
 pub fn question(ask: &Ask) -> String {
     let kinds: Vec<&str> = ask.kinds.iter().map(|kind| kind.entry.name).collect();
     worded((ask.faults, &kinds), ask.laws.as_deref(), (ask.seeds, ask.bound, ask.confidence))
@@ -131,13 +131,13 @@ fn worded(
     format!("faults {faults}, kinds {kinds}, laws {laws}, seeds {seeds}, bound {bound}, confidence {confidence}")
 }
 
-/// What a question asks, by name.
+/// Splits formatted proof options into names and values.
 fn parts(question: &str) -> Vec<(&str, &str)> {
     question.split(", ").map(|part| part.split_once(' ').unwrap_or((part, ""))).collect()
 }
 
 impl Accepted {
-    /// What there is to accept of a proof.
+    /// Summarizes a proof as a baseline entry.
     pub fn of(proof: &Proof) -> Accepted {
         let scope = &proof.scope;
         let tallies = || proof.stages.iter().map(|stage| &stage.tally);
@@ -159,24 +159,24 @@ impl Accepted {
         }
     }
 
-    /// What was asked, whichever model answered.
+    /// The proof's options, without the model version.
     pub fn question(&self) -> &str {
         self.asked.split_once(MODEL).map_or(&self.asked, |(question, _)| question)
     }
 
-    /// Where another question differs from the one that was asked, a line each.
+    /// Describes each option in which `question` differs from this entry's options.
     pub fn apart(&self, question: &str) -> Vec<String> {
         let (before, now) = (parts(self.question()), parts(question));
         let differ = before.iter().zip(&now).filter(|(before, now)| before != now);
         differ.map(|((name, before), (_, now))| format!("{name}: was {before}, now {now}")).collect()
     }
 
-    /// The version of the model that answered.
+    /// The version of the simulation model that produced this entry.
     pub fn model_version(&self) -> &str {
         self.asked.split_once(MODEL).map_or("1", |(_, version)| version)
     }
 
-    /// What is worse now than it was, a line each. Figures of an unfinished proof are no measure for those of a longer one.
+    /// Describes each regression from this entry to `now`. If this entry is unfinished, only the verdict is compared.
     pub fn worse(&self, now: &Accepted) -> Vec<String> {
         let mut lines = Vec::new();
         if now.refuted && !self.refuted {

@@ -1,4 +1,4 @@
-//! Work in batches of fixed sizes, whose results can be kept and found again.
+//! Runs simulations in fixed-size batches, whose results a journal can store and reuse.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,37 +12,37 @@ use super::tally::{Batch, FaultKeys, Seen, Sum, Tally};
 use super::violations::Violations;
 use crate::sim::InternalError;
 
-/// Why there is no proof, neither of this nor of that.
+/// Why a search ended without a result.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Failed {
-    /// The cluster was never healthy, or the simulator broke an invariant, or panicked.
+    /// The cluster never became healthy, a simulator self-check failed, or the simulator panicked.
     #[error("{why}")]
     Broken {
-        /// What it says.
+        /// The error or panic message.
         why: String,
-        /// The seed that shows it.
+        /// The seed that reproduces the error.
         seed: u64,
-        /// The faults that show it.
+        /// The injected faults that reproduce the error.
         faults: Vec<FaultKeys>,
-        /// The scenario's cluster was never healthy: its mistake, not ours.
+        /// Whether the cluster never became healthy, which is an error in the scenario rather than in the simulator.
         never_healthy: bool,
     },
-    /// A run would need more events than it may have.
+    /// A run exceeded the limit on simulation events.
     #[error("the run with seed {seed} exceeded the limit of {events} simulation events; raise `limits.events`")]
     Limit {
-        /// As many.
+        /// The limit that was exceeded.
         events: u64,
-        /// The seed that shows it.
+        /// The seed of the run.
         seed: u64,
     },
-    /// It was stopped; what was finished is in the journal.
+    /// The search was interrupted. Completed batches are in the journal.
     #[error("the simulation was interrupted")]
     Stopped,
-    /// The time that was given was over in the middle of a batch.
+    /// The time budget ran out during a batch.
     #[error("the time budget ran out")]
     Over,
-    /// The operating system gave no threads.
+    /// The worker threads could not be created.
     #[error("cannot start worker threads: {0}")]
     Threads(String),
     /// The journal could not be written.
@@ -50,14 +50,14 @@ pub enum Failed {
     Journal(String),
 }
 
-/// Finished batches, by name. What is known need not be done again.
+/// Stores the results of completed batches by name, so that a resumed search can skip them.
 pub trait Journal {
-    /// What this batch found, if it was finished before.
+    /// The stored result of a batch, if there is one.
     fn known(&self, batch: &str) -> Option<Tally>;
-    /// Keeps what this batch has found.
+    /// Stores the result of a completed batch.
     ///
     /// # Errors
-    /// When it cannot be written, with the reason.
+    /// Returns the reason if the result cannot be stored.
     fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String>;
     /// The flaws and residual risks of a completed batch. If they are unknown, a batch that may have any is repeated.
     fn known_violations(&self, _batch: &str) -> Option<Violations> {
@@ -70,20 +70,22 @@ pub trait Journal {
     fn keep_with_violations(&mut self, batch: &str, tally: &Tally, _violations: &Violations) -> Result<(), String> {
         self.keep(batch, tally)
     }
-    /// What this run of a comparison came to, if it was finished before. `2/17` is seed 17 of the second plan.
+    /// The stored result of one run of a comparison, if there is one. The name `2/17` means seed 17 of the second
+    /// variant.
     fn known_run(&self, _run: &str) -> Option<Drawn> {
         None
     }
-    /// Keeps what this run of a comparison came to. It is told of all in one order, of those that it knew, too.
+    /// Stores the result of one run of a comparison. Called for every run in a fixed order, including runs already
+    /// stored.
     ///
     /// # Errors
-    /// When it cannot be written, with the reason.
+    /// Returns the reason if the result cannot be stored.
     fn keep_run(&mut self, _run: &str, _drawn: &Drawn) -> Result<(), String> {
         Ok(())
     }
 }
 
-/// A journal that keeps nothing.
+/// A journal that stores nothing.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoJournal;
 
@@ -96,34 +98,37 @@ impl Journal for NoJournal {
     }
 }
 
-/// How the work is done. None of it changes what is found.
+/// Execution options of a search: threads, progress, cancellation and journal. They do not change the result of any
+/// run.
 pub struct Work<'a> {
-    /// Threads; 0 means one for each processor.
+    /// Number of worker threads, or 0 for one per processor.
     pub jobs: usize,
-    /// Told what is being done, how much is done, of how much (0: not known); by any thread, but one at a time.
+    /// Progress callback with the stage name, the work done and the total (0 if unknown). Called from any thread, but
+    /// never concurrently.
     pub progress: &'a (dyn Fn(&str, u64, u64) + Sync),
-    /// Once it is true, the work stops: for good, or, where the time that was given is over, with what was found by then.
+    /// Cancellation flag. Once it is set, the search returns its partial result if `over` is true, and an error
+    /// otherwise.
     pub stop: &'a AtomicBool,
-    /// Whether the time that was given is over. Asked between batches, and when it was stopped.
+    /// Returns whether the time budget has run out. Called between batches and after a cancellation.
     pub over: &'a (dyn Fn() -> bool + Sync),
-    /// Finished batches.
+    /// The store for completed batches.
     pub journal: &'a mut dyn Journal,
 }
 
-/// Threads and the work that they do.
+/// Runs batches of simulations on a thread pool, and handles the journal, progress reports and the time budget.
 pub(super) struct Crew<'a, 'w> {
     part: Option<Part>,
     work: &'a mut Work<'w>,
     pool: rayon::ThreadPool,
-    /// What each batch found, in order.
+    /// The name and result of each completed batch, in order.
     pub(super) batches: Vec<(String, Batch)>,
-    /// How often it was asked whether the time is over, and after how many of these looks it was.
+    /// Number of time budget checks so far. `over_after` is the first check at which the budget had run out.
     looks: u64,
     over_after: Option<u64>,
     told: Mutex<Told>,
 }
 
-/// What was told last.
+/// The most recently reported stage and progress.
 #[derive(Debug, Default)]
 struct Told {
     what: String,
@@ -132,18 +137,18 @@ struct Told {
 }
 
 impl Told {
-    /// One piece more of what is counted: a batch may last for minutes.
+    /// Reports one more finished item. A batch can take minutes, so progress is also reported within it.
     fn one_more(told: &Mutex<Told>, progress: &(dyn Fn(&str, u64, u64) + Sync)) {
         let mut told = told.lock().unwrap_or_else(PoisonError::into_inner);
         if told.done < told.of {
             told.done += 1;
-            // Under the lock, so that nobody hears a number after a greater one.
+            // Report while holding the lock, so that the reported count never decreases.
             progress(&told.what, told.done, told.of);
         }
     }
 }
 
-/// One run that ended, or why it did not.
+/// The summary of one run, or the error that ended it.
 pub(super) type Ran = Result<Seen, Failed>;
 
 impl<'a, 'w> Crew<'a, 'w> {
@@ -153,12 +158,12 @@ impl<'a, 'w> Crew<'a, 'w> {
         Ok(Crew { part: None, work, pool, batches: Vec::new(), looks: 0, over_after: None, told: Mutex::default() })
     }
 
-    /// The same for one of several parts, if it is one.
+    /// Restricts the runner to the batches of one shard, if `part` is given.
     pub(super) fn of_part(self, part: Option<Part>) -> Crew<'a, 'w> {
         Crew { part, ..self }
     }
 
-    /// Whether the time that was given is over. Once it is, it stays over.
+    /// Checks whether the time budget has run out, and counts the check. Once true, it stays true.
     pub(super) fn is_over(&mut self) -> bool {
         if self.over_after.is_none() && (self.work.over)() {
             self.over_after = Some(self.looks);
@@ -167,42 +172,41 @@ impl<'a, 'w> Crew<'a, 'w> {
         self.over_after.is_some()
     }
 
-    /// After how many looks at the clock the time was over. What is looked at in between depends on what was found
-    /// alone, so whoever ends the time at the same look finds the same.
+    /// The number of time budget checks that passed before the budget ran out. The sequence of checks is deterministic,
+    /// so a verifier that stops at the same check gets the same result.
     pub(super) const fn over_after(&self) -> Option<u64> {
         self.over_after
     }
 
-    /// The options of the work, for a search inside this one.
+    /// The execution options, for a nested search.
     pub(super) const fn work(&self) -> &Work<'w> {
         self.work
     }
 
-    /// How many work side by side.
     pub(super) fn threads(&self) -> usize {
         self.pool.current_num_threads()
     }
 
-    /// Once it is true, runs stop.
+    /// The cancellation flag for runs.
     pub(super) fn stop(&self) -> &'w AtomicBool {
         self.work.stop
     }
 
-    /// Whether the time that was given is over, for work that is stopped then.
+    /// The callback that returns whether the time budget has run out.
     pub(super) fn over(&self) -> &'w (dyn Fn() -> bool + Sync) {
         self.work.over
     }
 
-    /// Tells how far it is. Where it is known of how much, each piece that ends side by side from now on is told, too.
+    /// Reports progress. If the total `of` is known, each item that `side_by_side` then finishes is reported too.
     pub(super) fn tell(&self, what: &str, done: u64, of: u64) {
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        // What is run both ways was counted twice, and nobody is to hear a number after a greater one.
+        // Cross-checked injections run twice and are counted twice, but the reported count must never decrease.
         let done = if told.what == what && of > 0 { done.max(told.done) } else { done };
         *told = Told { what: what.to_owned(), done, of };
         (self.work.progress)(what, done, of);
     }
 
-    /// The pieces side by side, their results in order.
+    /// Applies `one` to all items in parallel, and returns the results in order.
     pub(super) fn side_by_side<P: Sync, R: Send>(&self, pieces: &[P], one: impl Fn(&P) -> R + Sync) -> Vec<R> {
         let (told, progress) = (&self.told, self.work.progress);
         let counted = |piece: &P| {
@@ -210,7 +214,7 @@ impl<'a, 'w> Crew<'a, 'w> {
             Told::one_more(told, progress);
             result
         };
-        // One piece may take a hundred times as long as the next: no thread keeps several to itself.
+        // Items can differ a hundredfold in duration, so hand them to threads one at a time.
         self.pool.install(|| pieces.par_iter().with_max_len(1).map(counted).collect())
     }
 
@@ -222,7 +226,8 @@ impl<'a, 'w> Crew<'a, 'w> {
         self.work.journal.keep_run(name, run).map_err(Failed::Journal)
     }
 
-    /// Why it was stopped. Whoever repeats a proof ends it where the batch that was cut short would have begun.
+    /// The error for a cancelled batch. If time ran out, records the check before that batch, so that a verifier stops
+    /// there too.
     fn stopped(&mut self) -> Failed {
         if !(self.work.over)() {
             return Failed::Stopped;
@@ -231,18 +236,18 @@ impl<'a, 'w> Crew<'a, 'w> {
         Failed::Over
     }
 
-    /// What some work has found, unless all work was stopped meanwhile.
+    /// Returns `found`, or the cancellation error if the search was cancelled in the meantime.
     pub(super) fn unless_stopped<T>(&mut self, found: Result<T, Failed>) -> Result<T, Failed> {
         if self.work.stop.load(Ordering::Relaxed) { Err(self.stopped()) } else { found }
     }
 
-    /// Whether the time that was given is over; no look at the clock that counts.
+    /// Whether an earlier check found the time budget exhausted. Does not count as a check.
     pub(super) const fn is_late(&self) -> bool {
         self.over_after.is_some()
     }
 
-    /// A batch's tally: the journal's, or that of `run`, which is then kept. Another part's batch of so many runs is taken for
-    /// sound.
+    /// Returns a batch's result from the journal, or computes it with `run` and stores it. A batch of another shard
+    /// counts as `runs` passing runs.
     pub(super) fn batch(
         &mut self,
         (name, runs): (&str, u64),
@@ -284,7 +289,7 @@ impl<'a, 'w> Crew<'a, 'w> {
     }
 }
 
-/// What a batch found; nothing where the time was over before it ended.
+/// Maps the error for an exhausted time budget to `None`.
 pub(super) fn in_time<T>(found: Result<T, Failed>) -> Result<Option<T>, Failed> {
     match found {
         Err(Failed::Over) => Ok(None),
@@ -292,7 +297,7 @@ pub(super) fn in_time<T>(found: Result<T, Failed>) -> Result<Option<T>, Failed> 
     }
 }
 
-/// Adds up runs in their order; the first that did not end is the batch's failure.
+/// Aggregates runs in order, or returns the first error among them.
 pub(super) fn added(runs: impl IntoIterator<Item = Ran>) -> Result<Batch, Failed> {
     let mut sum = Sum::default();
     for run in runs {
@@ -301,7 +306,7 @@ pub(super) fn added(runs: impl IntoIterator<Item = Ran>) -> Result<Batch, Failed
     Ok(sum.into_batch())
 }
 
-/// Runs something that may panic or break an invariant; the seed and the faults say how to see it again.
+/// Calls `run`, and converts a panic or simulator error to a `Failed` with the seed and faults that reproduce it.
 pub(crate) fn caught<R>(
     seed: u64,
     faults: impl Fn() -> Vec<FaultKeys>,
@@ -319,7 +324,6 @@ pub(crate) fn caught<R>(
     }
 }
 
-/// What a panic said.
 fn said(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("panic without a message").to_owned()

@@ -1,7 +1,8 @@
-//! A proof that others can check: what was asked, of which scenario, and what each batch of runs found.
+//! Proof certificates: the scenario, the options and the result of each batch of runs, so that others can verify a
+//! proof.
 //!
-//! Whoever has the program runs a sample of the batches again, or all of them. A batch that finds something else, or a
-//! verdict that does not follow from the batches, means that the certificate does not hold.
+//! A verifier repeats some or all of the batches. The certificate is invalid if a batch gives a different result, or if
+//! the verdict does not follow from the batches.
 
 use std::collections::BTreeMap;
 
@@ -19,31 +20,31 @@ use crate::scenario::{self, Own, Scenario};
 use crate::sim::MODEL_VERSION;
 use crate::sim::outcome::Verdict;
 
-/// Version of the format.
+/// Version of the proof certificate format.
 pub const SCHEMA: u32 = 1;
 
-/// A proof that others can check.
+/// A record of a proof from which others can verify it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Certificate {
     /// Version of this format.
     pub schema: u32,
-    /// The scenario, as a file.
+    /// The scenario as TOML.
     pub scenario: String,
-    /// Its hash.
+    /// The hash of the scenario.
     pub hash: String,
-    /// Version of the model.
+    /// Version of the simulation model.
     pub model_version: String,
-    /// Fingerprint of the samplers.
+    /// Fingerprint of the random samplers.
     pub samplers: String,
-    /// What was asked.
+    /// The options of the proof.
     pub asked: Asked,
-    /// The answer: `holds`, `refuted`, `undecided`.
+    /// The verdict: `holds`, `refuted` or `undecided`.
     pub verdict: String,
     /// Hash of all runs' digests.
     pub digest: String,
-    /// After how many looks at the clock the time that was given was over, if it was.
+    /// The number of time budget checks that passed before the budget ran out. `None` if it did not run out.
     pub over_after: Option<u64>,
-    /// What each batch found, in order.
+    /// The name and result of each batch, in order.
     pub batches: Vec<(String, Tally)>,
 }
 
@@ -92,41 +93,41 @@ impl CertificateFile {
     }
 }
 
-/// What was asked, by names.
+/// The options of a proof, in serializable form.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Asked {
-    /// Up to so many faults at once.
+    /// The maximum number of faults in one run.
     pub faults: u32,
-    /// Kinds of faults.
+    /// The names of the injected fault kinds.
     pub kinds: Vec<String>,
-    /// Laws, if not those of the scenario.
+    /// The invariants that were checked. `None` means those of the scenario.
     pub laws: Option<Vec<String>>,
-    /// Most seeds.
+    /// The maximum number of seeds for each number of faults.
     pub seeds: u64,
-    /// The rate to exclude.
+    /// The highest acceptable fraction of failing runs.
     pub bound: f64,
-    /// With which confidence.
+    /// The confidence level for `bound`.
     pub confidence: f64,
-    /// Whether static checks took part.
+    /// Whether the static checks were run.
     pub statics: bool,
-    /// Whether every placement of a fault was run, alike ones too.
+    /// Whether every injection point was run, including equivalent ones.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub every_placement: bool,
-    /// Whether the search ended with the first batch that refuted the plan.
+    /// Whether the search was to stop after the first batch that refutes the plan.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail_fast: bool,
-    /// How the search went about its runs.
+    /// Version of the search procedure, which determines the order and length of the runs.
     #[serde(default = "first", skip_serializing_if = "is_first")]
     pub course: u32,
-    /// Faults an hour, where numbers of faults were weighed.
+    /// The expected faults per hour, if the numbers of faults were weighted by probability.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub faults_per_hour: Option<f64>,
-    /// Laws, strategies and kinds of faults that only the program knows that made it.
+    /// The names of the custom invariants, strategies and fault kinds that the proving program added.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub own: Vec<String>,
 }
 
-/// The course of searches whose certificates name none.
+/// The version of the search procedure for certificates that do not record one.
 const fn first() -> u32 {
     Course::First as u32
 }
@@ -135,7 +136,7 @@ fn is_first(course: &u32) -> bool {
     *course == first()
 }
 
-/// Why a certificate cannot be checked.
+/// Why a proof certificate cannot be verified.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Unusable(pub String);
@@ -149,12 +150,12 @@ const fn name(verdict: Verdict) -> &'static str {
     }
 }
 
-/// Everything that a program adds to the catalogues, by name.
+/// The names of all custom invariants, strategies and fault kinds.
 fn names_of(own: &Own) -> Vec<String> {
     own.laws().iter().map(|law| law.name().to_owned()).chain(own.names().map(str::to_owned)).collect()
 }
 
-/// The certificate of a proof.
+/// Builds the certificate of a proof.
 pub fn certificate(plan: &Scenario, ask: &Ask, proof: &Proof) -> Certificate {
     let owned = |names: &[&'static str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
     Certificate {
@@ -189,18 +190,18 @@ fn other(what: &str, own: &str, theirs: &str) -> Unusable {
 }
 
 impl Certificate {
-    /// The scenario and what was asked of it, where nothing of it is some program's own.
+    /// The scenario and proof options, for a certificate that uses no custom extensions.
     ///
     /// # Errors
-    /// When this program cannot check it, with the reason.
+    /// If this build cannot verify the certificate.
     pub fn question(&self) -> Result<(Scenario, Ask), Unusable> {
         self.question_with(&Own::default())
     }
 
-    /// The scenario and what was asked of it, where the program adds this to the catalogues.
+    /// The scenario and proof options, resolved with the custom extensions in `own`.
     ///
     /// # Errors
-    /// When this program cannot check it, with the reason.
+    /// If this build cannot verify the certificate.
     pub fn question_with(&self, own: &Own) -> Result<(Scenario, Ask), Unusable> {
         if self.model_version != MODEL_VERSION {
             return Err(other("model version", MODEL_VERSION, &self.model_version));
@@ -208,17 +209,17 @@ impl Certificate {
         self.question_anew(own)
     }
 
-    /// Whether an older model has answered, whose results are corrected since: its question can be asked anew, and its
-    /// runs cannot be repeated.
+    /// Whether the certificate comes from an older simulation model. Its runs cannot be reproduced, but the proof can
+    /// be redone.
     pub fn is_of_older_model(&self) -> bool {
         let number = |version: &str| version.parse::<u32>().ok();
         number(&self.model_version).is_some_and(|theirs| number(MODEL_VERSION).is_some_and(|own| theirs < own))
     }
 
-    /// The same question, for this program's model to answer, whichever model did.
+    /// The scenario and proof options, regardless of the model version, so that the current model can redo the proof.
     ///
     /// # Errors
-    /// When this program cannot ask it, with the reason.
+    /// If the certificate is invalid or incompatible with this build.
     pub fn question_anew(&self, own: &Own) -> Result<(Scenario, Ask), Unusable> {
         let samplers: String = crate::engine::fingerprint().iter().map(|byte| format!("{byte:02x}")).collect();
         if self.schema != SCHEMA {
@@ -255,34 +256,34 @@ impl Certificate {
         }
     }
 
-    /// How the search went about its question.
+    /// The search options with which to repeat the proof.
     pub fn manner(&self) -> Manner {
         let reach = if self.asked.every_placement { Reach::Every } else { Reach::Classes };
         Manner { reach, fail_fast: self.asked.fail_fast || self.seeks_its_refutation(), part: None }
     }
 
-    /// Whether an older model has refuted the plan before its time was over. This one has other batches, and may need more
-    /// of them: it is given the time until it refutes the plan, too.
+    /// Whether an older model refuted the plan and then ran out of time. The current model may need more batches, so it
+    /// runs without that time limit until it refutes the plan too.
     fn seeks_its_refutation(&self) -> bool {
         self.is_of_older_model() && self.over_after.is_some() && self.verdict == name(Verdict::Refuted)
     }
 
-    /// Asks this question of its scenario again, in the manner in which it was answered.
+    /// Repeats the proof with the certificate's search options.
     ///
     /// # Errors
-    /// When a run could not come to its end.
+    /// If a run cannot be completed.
     pub fn prove_again(&self, plan: &Scenario, ask: &Ask, work: &mut Work<'_>) -> Result<Proof, Failed> {
         search::prove_to(plan, ask, self.manner(), Depth::Counterexample, work)
     }
 
-    /// Whether the time was over at this look at the clock; the first is 0.
+    /// Whether the time budget had run out at check number `look`, counted from 0.
     pub fn was_over(&self, look: u64) -> bool {
         self.over_after.is_some_and(|after| look >= after) && !self.seeks_its_refutation()
     }
 
-    /// What does not agree between this and its scenario, before anything is run again.
+    /// Describes a mismatch between the recorded hash and the embedded scenario, if there is one. Simulates nothing.
     pub fn forged(&self, plan: &Scenario) -> Option<String> {
-        // The file that was asked about may have had no name; the scenario kept here always has one.
+        // The original file may have had no `name`, but the embedded scenario always has one.
         let unnamed = || {
             let mut table = plan.table.clone();
             table.entries.retain(|(key, _)| key.name != "name");
@@ -297,7 +298,7 @@ impl Certificate {
         })
     }
 
-    /// The other answer that this model gives to the question of an older one, if it is another.
+    /// Describes how the current model's verdict differs from that of an older model's certificate, if it does.
     pub fn correction(&self, anew: &Proof) -> Option<String> {
         let corrected = self.verdict != name(anew.verdict);
         corrected.then(|| {
@@ -309,7 +310,7 @@ impl Certificate {
         })
     }
 
-    /// What does not agree between this and a proof made again.
+    /// Describes the first difference between the certificate and the repeated proof, if there is one.
     pub fn disagreement(&self, again: &Proof) -> Option<String> {
         if self.verdict != name(again.verdict) {
             return Some(format!(
@@ -340,29 +341,29 @@ impl Certificate {
     }
 }
 
-/// What no batch of any search can say.
+/// Describes a batch that records more failing and undecided runs than it has runs.
 fn unsound(name: &str, tally: &Tally) -> Option<String> {
     let most = tally.refuted.saturating_add(tally.undecided);
     (most > tally.runs)
         .then(|| format!("batch {name} of the proof certificate records more results than its {} runs", tally.runs))
 }
 
-/// Batches of a certificate, of which each n-th is run again and compared.
+/// A journal that verifies a certificate: every n-th batch is run again and compared, and the others are trusted.
 #[derive(Debug)]
 pub struct Verifier<'c> {
     certificate: &'c Certificate,
     violations: Option<&'c BTreeMap<String, Violations>>,
     every: usize,
-    /// Batches that were run again.
+    /// Number of batches that were run again.
     pub again: u64,
-    /// Their runs.
+    /// Number of runs in the batches that were run again.
     pub runs: u64,
-    /// Batches that found something else.
+    /// The names of the batches whose result differed from the certificate.
     pub differing: Vec<String>,
 }
 
 impl<'c> Verifier<'c> {
-    /// Runs each n-th batch again; 1: all.
+    /// Creates a verifier that repeats every `every`-th batch. With 1, it repeats all.
     pub fn new(certificate: &'c Certificate, every: usize) -> Verifier<'c> {
         Verifier { certificate, violations: None, every: every.max(1), again: 0, runs: 0, differing: Vec::new() }
     }

@@ -18,9 +18,9 @@ use crate::world::spec::{AppSpec, BudgetSpec, HealthCheck, Keeper, OnSigterm, Sp
 pub struct Finding {
     /// The rule's name.
     pub rule: &'static str,
-    /// The problem.
+    /// Description of the problem.
     pub message: String,
-    /// The fix.
+    /// The suggested fix.
     pub help: String,
 }
 
@@ -156,7 +156,8 @@ fn no_clients(survey: &Survey<'_>) -> Found {
         .collect()
 }
 
-/// Skipped for a managed control plane, whose provider also supplies the node images.
+/// Reports the new node requirements of the Kubernetes versions that the upgrade reaches. Skipped for a managed control
+/// plane, whose provider also supplies the node images.
 fn hosts(survey: &Survey<'_>) -> Found {
     let plan = survey.plan;
     let plane = &plan.spec.control_plane;
@@ -223,7 +224,8 @@ fn no_budget(survey: &Survey<'_>) -> Found {
     })
 }
 
-/// Applies a rule to each PodDisruptionBudget that a drain can meet, given its allowed evictions and its pods.
+/// Applies a rule to each PodDisruptionBudget that can affect a drain. `applies` gets its allowed evictions and pod
+/// count.
 fn of_budgets(survey: &Survey<'_>, cause: Cause, applies: fn(u32, u32) -> bool, problem: &str) -> Found {
     let spec = &survey.plan.spec;
     let found = |budget: &BudgetSpec| {

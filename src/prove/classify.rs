@@ -24,7 +24,7 @@ use crate::sim::outcome::{LIMIT, Verdict};
 use crate::sim::{InternalError, Outcome};
 use crate::world::ids::AppId;
 
-/// The number of ordinary control runs, the most harmful ones, that take turns as the basis of a replay.
+/// How many of the most harmful control runs are repeated, in rotation, with the upgrade's unavoidable events.
 const REPLAY_BASES: usize = 3;
 
 /// Whether the scenario sets its own limit on the time at risk for this number of faults.
@@ -32,7 +32,7 @@ pub(super) fn limits_time_at_risk(plan: &Scenario, faults: u32) -> bool {
     explicit_limits(plan, faults).contains(laws::NO_EXPOSURE)
 }
 
-/// Classifies the runs of one scenario with one number of faults.
+/// Compares failing runs with control runs (same faults, no upgrade), for one scenario and one number of faults.
 pub(super) struct Classifier {
     controls: ControlRuns,
     objective: Objective,
@@ -49,7 +49,7 @@ pub(super) struct Classifier {
 /// The result of classifying one run.
 #[derive(Debug, Default)]
 pub(super) struct Classified {
-    /// The harm of the ordinary control runs, if they were needed.
+    /// The harm that the same faults do without an upgrade, if control runs were needed.
     pub(super) ordinary: Option<Cost>,
     /// The run's flaws or, if it has none, its worst residual risk.
     pub(super) violations: Vec<Violation>,
@@ -59,14 +59,14 @@ pub(super) struct Classified {
 #[derive(Clone, Debug, PartialEq)]
 struct Excess {
     law: String,
-    /// `None` for the cluster as a whole.
+    /// The harmed workload, or `None` for the cluster as a whole.
     app: Option<AppId>,
     measure: Measure,
     observed: Span,
 }
 
 impl Excess {
-    /// The same figure in control runs.
+    /// The value of the same measure in the control runs.
     fn among(&self, controls: &Worst) -> Span {
         match (self.measure, self.app) {
             (Measure::TotalOutage, Some(app)) => controls.of(app).outage,
@@ -77,7 +77,7 @@ impl Excess {
     }
 }
 
-/// The run under test.
+/// The run being classified, with its injected faults.
 #[derive(Clone, Copy)]
 struct Run<'r> {
     outcome: &'r Outcome,
@@ -85,7 +85,7 @@ struct Run<'r> {
     stop: &'r AtomicBool,
 }
 
-/// What the control runs of one run showed.
+/// The worst harm in the control runs (same faults, no upgrade) of one run.
 struct Comparison {
     ordinary: Worst,
     /// The ordinary control runs together with the replays of `handovers`.
@@ -94,7 +94,7 @@ struct Comparison {
 }
 
 impl Classifier {
-    /// `plan` has the objective for this number of faults.
+    /// Creates a classifier. `plan` must already have the objective for this number of faults.
     pub(super) fn new(plan: &Scenario, faults: u32) -> Classifier {
         Classifier {
             controls: ControlRuns::new(plan),
@@ -106,7 +106,7 @@ impl Classifier {
         }
     }
 
-    /// The same rules for a minimized scenario.
+    /// A classifier with the same rules for a minimized scenario.
     pub(super) fn for_smaller(&self, plan: &Scenario) -> Classifier {
         let (objective, explicit) = (self.objective.clone(), self.explicit.clone());
         Classifier { controls: ControlRuns::new(plan), objective, explicit, accepted: accepted_harm(plan), ..*self }
@@ -180,7 +180,8 @@ impl Classifier {
         laws::find(law).is_some() && !self.explicit.contains(law)
     }
 
-    /// Whether the only flaws are lost requests after faults inside a control plane whose every detail is assumed.
+    /// Whether the only flaws are requests at risk after faults in a managed control plane that the input does not
+    /// describe.
     fn is_providers(&self, faults: &[Injected<'_>], flaws: &[Excess]) -> bool {
         self.assumed_control_plane
             && !flaws.is_empty()
@@ -222,7 +223,8 @@ impl Classifier {
         let accepts = |severity| excess.app.is_none_or(|app| self.accepted.contains(&(app, severity)));
         let is_accepted =
             accepts(Severity::Outage) || excess.measure == Measure::TimeAtRisk && accepts(Severity::Errors);
-        // The cluster's time at risk includes that of accepted workloads.
+        // Accepted harm is no excess. Neither is the cluster-wide time at risk then, because it includes accepted
+        // workloads.
         if is_accepted && !self.accepted.is_empty() {
             return false;
         }
@@ -236,7 +238,7 @@ impl Classifier {
     fn compare(&self, run: Run<'_>, ordinary: &Sample) -> Result<Comparison, InternalError> {
         let harms = |controls: &Worst| {
             let all = self.excesses(run.outcome, controls);
-            // No control run explains what follows a loss of quorum.
+            // Harm that follows a loss of etcd quorum is never excused by a control run.
             let lost_quorum = all.iter().any(|excess| excess.law == laws::ETCD_QUORUM);
             all.into_iter().filter(move |excess| !lost_quorum && self.is_excusable(&excess.law))
         };

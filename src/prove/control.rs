@@ -1,8 +1,8 @@
 //! Control runs: the faults of a run, injected into the same cluster without an upgrade.
 //!
 //! The *ordinary* control runs cover the version before and after the upgrade, several seeds and injection times, and
-//! every target that the fault could equally have hit, because pod placement is not to the plan's credit. The worst of
-//! them is the limit for the run under test.
+//! every equivalent target, because the upgrade plan does not control pod placement. The worst of them is the limit for
+//! the run under test.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,9 +22,9 @@ use crate::strategy::none::NONE;
 use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 
-/// The fewest ordinary control runs for each version. There is one for each target, within these limits.
+/// The fewest control runs per Kubernetes version. Between this and the maximum, there is one for each target.
 const RUNS_MIN: usize = 6;
-/// The most ordinary control runs for each version.
+/// The most control runs per Kubernetes version, not counting additional ones for specific workloads.
 const RUNS_MAX: usize = 48;
 /// The number of a workload's nodes that get a control run of their own if the ordinary runs may have missed them.
 const HOSTS_MAX: u32 = 4;
@@ -122,7 +122,7 @@ impl ControlRuns {
         &self.clusters[0].plan.spec
     }
 
-    /// The ordinary control runs for these faults, which keep their distance in time.
+    /// The standard set of control runs for these faults. The intervals between the faults are preserved.
     pub(super) fn ordinary(&self, faults: &[Injected<'_>], stop: &AtomicBool) -> Result<Arc<Sample>, InternalError> {
         let alike: Vec<Vec<Target>> =
             faults.iter().map(|(fault, _)| Aimed::alike(fault.kind, fault.target, self.spec())).collect();
@@ -216,7 +216,7 @@ impl ControlRuns {
         if run.reach(&plan, |_| stop.load(Ordering::Relaxed))? == Some(true) {
             return Err(InternalError::Stopped { at: run.now() });
         }
-        // A handover ends, so it never excuses harm that does not.
+        // A leader or API server handover is temporary, so a replay of one never excuses permanent harm.
         let lasts = run.is_exposed() && replay.is_none();
         let outcome = run.briefly().complete(&plan, Watch::default())?.outcome;
         let laws: BTreeSet<String> = outcome.reasons.into_iter().map(|reason| reason.law).collect();
@@ -233,7 +233,7 @@ impl IdleCluster {
         plan.strategy = Chosen::plain(&NONE);
         plan.rollouts.clear();
         plan.faults.clear();
-        // Every control run would copy the table, and none is written to a file.
+        // Drop the TOML table: every control run would clone it, and none is written to a file.
         plan.table.entries.clear();
         IdleCluster { plan, starts: Default::default() }
     }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::Span;
 
-/// The worst harm in the control runs of some faults.
+/// The worst harm that a set of faults does in control runs, which have no upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Cost {
     /// The longest time at risk, in nanoseconds.
@@ -18,7 +18,7 @@ pub struct Cost {
 }
 
 impl Cost {
-    /// The longest time at risk that counts as ordinary, in nanoseconds. `None` if there is no limit.
+    /// The longest time at risk that the faults alone explain, in nanoseconds. `None` if a control run never recovered.
     pub(super) fn ordinary(&self) -> Option<u64> {
         (!self.lasts).then_some(with_tolerance(self.exposed))
     }

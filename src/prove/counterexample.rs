@@ -1,4 +1,4 @@
-//! A run that refutes a plan, made as small as it goes, and written as a scenario of its own.
+//! Minimizes a run that refutes an upgrade plan, and writes it as a standalone scenario.
 
 use std::fmt;
 use std::sync::atomic::AtomicBool;
@@ -21,38 +21,38 @@ use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
 use crate::sim::{self, Finished, Watch};
 
-/// The shortest run found that refutes a plan.
+/// The smallest run found that refutes an upgrade plan.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Counterexample {
-    /// The scenario, a TOML file that replays it.
+    /// The TOML scenario that replays the run.
     pub scenario: String,
-    /// Its seed.
+    /// The seed with which to replay the scenario.
     pub seed: u64,
-    /// How many faults of the search it needs.
+    /// The number of injected faults that the violation needs.
     pub faults: usize,
-    /// The law that it breaks.
+    /// The name of the violated invariant.
     pub law: String,
-    /// When, seconds.
+    /// Time of the violation, in seconds since the start of the run.
     pub at_s: f64,
-    /// In a sentence.
+    /// The violation in one sentence.
     pub message: String,
-    /// The causal chain, root first, indented.
+    /// The causal chain as indented lines, root cause first.
     pub chain: Vec<String>,
-    /// What happened shortly before and after.
+    /// The trace events shortly before and after the violation.
     pub transcript: Vec<String>,
-    /// What was made smaller, one line each.
+    /// The minimization steps that were applied, one per line.
     pub shrunk: Vec<String>,
-    /// Runs that shrinking took.
+    /// The number of runs that minimization took.
     pub tries: u64,
     /// The run's digest.
     pub digest: String,
-    /// The run of the plan that was asked about, which it was made from.
+    /// The failing run of the original scenario, before minimization.
     pub plans_own: PlansOwn,
 }
 
 impl fmt::Display for Counterexample {
-    /// What it breaks, by which causes, and the scenario that replays it.
+    /// Writes the violation, its causal chain and the scenario that replays it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "invariant {} violated at {:.3} s with seed {}: {}", self.law, self.at_s, self.seed, self.message)?;
         self.chain.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
@@ -60,26 +60,27 @@ impl fmt::Display for Counterexample {
     }
 }
 
-/// A run of the plan that was asked about.
+/// A failing run of the original scenario, before minimization.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PlansOwn {
-    /// Its seed.
+    /// The seed of the run.
     pub seed: u64,
-    /// Its faults, one line each.
+    /// The injected faults, one per line.
     pub faults: Vec<String>,
-    /// What it broke, in a sentence.
+    /// The violation in one sentence.
     pub message: String,
-    /// The causal chain, root first, indented.
+    /// The causal chain as indented lines, root cause first.
     pub chain: Vec<String>,
-    /// For how long the same faults expose users on an ordinary day, seconds; `None` where that was not asked.
+    /// The time at risk that the same faults cause without an upgrade, in seconds. `None` if it was not measured or
+    /// never ends.
     pub ordinary_s: Option<f64>,
 }
 
-/// Lines of the transcript before and after the breach.
+/// The number of transcript lines before and after the violation.
 const TRANSCRIPT: (usize, usize) = (12, 3);
 
-/// The witness of a plan, which is given as it was asked about and held to its objective for so many faults; made small, as
-/// far as there is time, if that is wanted.
+/// Builds the counterexample for `witness`, and minimizes it if `small` is set and time allows. `asked` is the original
+/// scenario, and `held` has the objective for the witness's number of faults.
 pub(super) fn shrunk(
     (asked, mut held): (&Scenario, Scenario),
     classifier: Option<&Classifier>,
@@ -100,7 +101,7 @@ pub(super) fn shrunk(
     let mut shrink = Shrink::new((&plan.name, &plan.own), table, (witness.seed, &witness.law), (own, calm), stop);
     let mut finished = replayed(&shrink, witness, (stop, over))?;
     let chain = shrink.as_found(&finished);
-    // What does not replay as a file, which no search should find, is shown as it is.
+    // A run that does not fail when replayed from a file is left unminimized. This should not happen.
     if chain.is_some() && small {
         match shrink.all() {
             Err(Failed::Stopped) if over() => {}
@@ -120,10 +121,10 @@ pub(super) fn shrunk(
     shown(plan, (&shrink, &finished), witness, plans_own)
 }
 
-/// The plan's table with faults of a search, and the objective that it is held to, in so many words.
+/// The scenario's TOML table with these faults appended and its objective written out explicitly.
 pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
     let mut table = plan.table.clone();
-    // A replay must simulate exactly these values.
+    // Drop the assumptions, so that a replay simulates exactly these values.
     edit::remove(&mut table, &edit::keys(&[crate::scenario::assumed::ASSUMED]));
     edit::set(&mut table, "name", edit::text(&plan.name));
     edit::set(&mut table, "objective", objective(plan));
@@ -138,7 +139,7 @@ pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
     table
 }
 
-/// A scenario's objective as a table.
+/// A scenario's objective as a TOML table.
 fn objective(plan: &Scenario) -> Value {
     let objective = &plan.objective;
     let any = || edit::text("any");
@@ -162,7 +163,7 @@ fn objective(plan: &Scenario) -> Value {
     edit::table(keys)
 }
 
-/// The run as it stands, with its history. Late as it may be, what was found is shown.
+/// Replays the current counterexample with a trace. Completes even if the time budget has run out.
 fn replayed(
     shrink: &Shrink<'_>,
     witness: &Witness,
@@ -212,7 +213,7 @@ fn shown(
     })
 }
 
-/// The file, which begins with what it is.
+/// The counterexample's scenario file, with a header comment on what it shows and how to replay it.
 fn file(about: &str, shrink: &Shrink<'_>) -> String {
     let mut text = String::from("# Counterexample scenario, found and minimized by `rollproof prove`.\n#\n");
     for line in crate::config::escaped(about).split('\n') {
@@ -223,7 +224,7 @@ fn file(about: &str, shrink: &Shrink<'_>) -> String {
     text
 }
 
-/// What happened around a moment, without users' single losses and the rules of every node.
+/// The trace events around `at_s`, without the frequent ones such as kube-proxy syncs and probe results.
 fn transcript(finished: &Finished, at_s: f64) -> Vec<String> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let line = |place: usize| {

@@ -19,7 +19,7 @@ pub enum Ending {
     RolledBack,
     /// The upgrade tool gave up, or left nodes on the old version.
     Failed,
-    /// The upgrade is blocked for good.
+    /// The upgrade is permanently blocked.
     Stalled,
     /// A simulation limit was reached first.
     Unfinished,
@@ -36,7 +36,7 @@ impl Ending {
         }
     }
 
-    /// The word for it in reports.
+    /// The name of the ending in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Ending::Completed => "completed",
@@ -60,14 +60,14 @@ impl Ending {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drawn {
     pub(crate) refuted: bool,
-    /// Whether the run met the objectives. An undecided run neither meets them nor is refuted.
+    /// Whether the run met the objectives. False for refuted and for undecided runs.
     pub(crate) holds: bool,
     /// The names of the violated invariants.
     pub(crate) violated: Vec<String>,
     pub(crate) ending: Ending,
     pub(crate) lost: u64,
     pub(crate) exposed: u64,
-    /// `None` unless the upgrade completed.
+    /// The duration of the upgrade. `None` unless it completed.
     pub(crate) duration: Option<u64>,
     pub(crate) windows: Option<u64>,
     pub(crate) margin: Option<i64>,

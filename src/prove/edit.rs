@@ -1,30 +1,30 @@
-//! Changes to a scenario's table: what shrinking tries.
+//! Edits a scenario's parsed TOML table, for example to minimize a counterexample.
 
 use crate::config::{Diagnostics, Key, Place, Sources, Table, Value, ValueKind, parse};
 
-/// A value that stands nowhere.
+/// A TOML string without a source location.
 pub(super) fn text(text: &str) -> Value {
     Value { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere }
 }
 
-/// A whole number that stands nowhere.
+/// A TOML integer without a source location.
 pub(super) fn number(number: i64) -> Value {
     Value { kind: ValueKind::Integer(number), place: Place::Nowhere }
 }
 
-/// An array that stands nowhere.
+/// A TOML array without a source location.
 pub(super) fn array(items: Vec<Value>) -> Value {
     Value { kind: ValueKind::Array(items), place: Place::Nowhere }
 }
 
-/// A table that stands nowhere.
+/// A TOML table without a source location.
 pub(super) fn table(entries: Vec<(&str, Value)>) -> Value {
     let key = |name: &str| Key { name: name.to_owned(), place: Place::Nowhere };
     let entries = entries.into_iter().map(|(name, value)| (key(name), value)).collect();
     Value { kind: ValueKind::Table(Table { entries, place: Place::Nowhere }), place: Place::Nowhere }
 }
 
-/// A table of keys whose values are written as TOML, that stands nowhere.
+/// Builds a table without source locations from keys and their values as TOML text.
 pub(super) fn written_as(keys: &[(String, String)]) -> Value {
     let text: String = keys.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
@@ -33,7 +33,7 @@ pub(super) fn written_as(keys: &[(String, String)]) -> Value {
     nowhere(&Value { kind: ValueKind::Table(read), place: Place::Nowhere })
 }
 
-/// The value without its places, which are those of a text that nobody sees.
+/// A copy of the value without source locations, which would refer to generated text.
 fn nowhere(value: &Value) -> Value {
     match &value.kind {
         ValueKind::Array(items) => array(items.iter().map(nowhere).collect()),
@@ -44,14 +44,14 @@ fn nowhere(value: &Value) -> Value {
     }
 }
 
-/// A step into a table or an array.
+/// One segment of a path into a TOML document: a table key or an array index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Key(String),
     Index(usize),
 }
 
-/// A path of keys.
+/// Builds a path from table keys.
 pub(super) fn keys(names: &[&str]) -> Vec<Step> {
     names.iter().map(|name| Step::Key((*name).to_owned())).collect()
 }
@@ -64,13 +64,13 @@ fn inner<'t>(value: &'t mut Value, step: &Step) -> Option<&'t mut Value> {
     }
 }
 
-/// The value at a path, to change.
+/// A mutable reference to the value at a path.
 pub(super) fn at<'t>(root: &'t mut Table, path: &[Step]) -> Option<&'t mut Value> {
     let (Step::Key(first), rest) = path.split_first()? else { return None };
     rest.iter().try_fold(root.get_mut(first)?, |value, step| inner(value, step))
 }
 
-/// Sets a key of the root.
+/// Inserts or replaces a top-level key.
 pub(super) fn set(root: &mut Table, key: &str, value: Value) {
     match root.get_mut(key) {
         Some(old) => *old = value,
@@ -78,7 +78,7 @@ pub(super) fn set(root: &mut Table, key: &str, value: Value) {
     }
 }
 
-/// Sets a key of a table at a path; nothing where there is no table.
+/// Sets a key in the table at `path`. Returns `false` if there is no table there.
 pub(super) fn set_in(root: &mut Table, path: &[Step], key: &str, value: Value) -> bool {
     if path.is_empty() {
         set(root, key, value);
@@ -89,7 +89,7 @@ pub(super) fn set_in(root: &mut Table, path: &[Step], key: &str, value: Value) -
     true
 }
 
-/// Takes away what stands at a path.
+/// Removes the value at a path, and returns whether it existed.
 pub(super) fn remove(root: &mut Table, path: &[Step]) -> bool {
     let Some((last, before)) = path.split_last() else { return false };
     let drop_key = |table: &mut Table, key: &str| {
@@ -110,7 +110,7 @@ pub(super) fn remove(root: &mut Table, path: &[Step]) -> bool {
     }
 }
 
-/// The paths of all entries of a table or an array at a path.
+/// The paths of the entries of the table or array at `path`.
 pub(super) fn below(root: &Table, path: &[Step]) -> Vec<Vec<Step>> {
     let mut copy = root.clone();
     let deeper = |step: Step| path.iter().cloned().chain([step]).collect::<Vec<Step>>();
@@ -121,7 +121,7 @@ pub(super) fn below(root: &Table, path: &[Step]) -> Vec<Vec<Step>> {
     }
 }
 
-/// A path as people write it: `app.web.replicas`, `node_pool[1].count`.
+/// Formats a path, such as `app.web.replicas` or `node_pool[1].count`.
 pub(super) fn written(path: &[Step]) -> String {
     let mut text = String::new();
     for step in path {

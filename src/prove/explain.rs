@@ -1,4 +1,4 @@
-//! From what a run lost or broke back to its root: an indented chain, with times and the reference behind each rule.
+//! Traces a violation back to its root cause, as an indented chain of events with times and upstream references.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,23 +10,23 @@ use crate::sim::Finished;
 use crate::sim::outcome::{LIMIT, Reason};
 use crate::world::messages::fact::{Fact, Loss};
 
-/// Facts of one chain shown: its first, and so many before its end.
+/// The most trace events of a causal chain that are shown after its root cause.
 const STEPS: usize = 10;
-/// Deepest indentation.
+/// The deepest indentation level in a causal chain.
 const DEPTH: usize = 6;
 
-/// One step of a chain.
+/// One line of a causal chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// How deep it stands: effects below their causes.
+    /// The indentation level. An effect is indented further than its cause.
     pub depth: usize,
-    /// When and what.
+    /// The time and description of the event.
     pub text: String,
-    /// Where the rule behind it can be read.
+    /// The upstream source or documentation that defines this behavior.
     pub reference: Option<&'static str>,
 }
 
-/// The chain of a reason of a finished run, one line a step.
+/// The causal chain of a violation, as indented lines.
 pub fn reason(finished: &Finished, reason: &Reason) -> Vec<String> {
     lines(&steps(finished, reason))
 }
@@ -35,7 +35,7 @@ pub(super) fn lines(steps: &[Step]) -> Vec<String> {
     steps.iter().map(|step| format!("{}{}", "  ".repeat(step.depth), step.text)).collect()
 }
 
-/// The chains of a reason of a finished run; empty where it has no history.
+/// The causal chain of a violation. Empty if the run has no trace.
 pub fn steps(finished: &Finished, reason: &Reason) -> Vec<Step> {
     let mut steps = beginning(finished, reason);
     if let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) {
@@ -44,7 +44,7 @@ pub fn steps(finished: &Finished, reason: &Reason) -> Vec<Step> {
     steps
 }
 
-/// Those that tell how it began.
+/// The part of the causal chain that leads up to the first violation.
 pub(super) fn beginning(finished: &Finished, reason: &Reason) -> Vec<Step> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let after = |record: &&Record| record.at.secs_f64() + 1e-9 >= reason.at_s;
@@ -58,15 +58,15 @@ pub(super) fn beginning(finished: &Finished, reason: &Reason) -> Vec<Step> {
     }
 }
 
-/// Whether a fact is what a reason is about. `cause` is the loss cause of a `no-loss` reason.
+/// Whether a trace event is an instance of the violation `reason`. `cause` is the loss cause of a `no-loss` violation.
 fn shows(reason: &Reason, cause: Option<Loss>, fact: &Fact) -> bool {
-    // Each way in which requests were lost is a reason of its own.
+    // Each loss cause is reported as a separate violation, so ignore losses with another cause.
     let is_another = matches!(fact, Fact::RequestsLost { loss, .. }
         if reason.law == laws::NO_LOSS && cause != Some(*loss));
     reason.law != LIMIT && !is_another && laws::shows(&reason.law, fact)
 }
 
-/// The chain that ends with the fact at `last`: its root, and its last steps.
+/// The causal chain that ends with trace record `last`, shortened to its root cause and its final events.
 fn chain(trace: &Trace, last: usize) -> Vec<Step> {
     let places = tell::leading_to(trace, last);
     let cut = places.len().saturating_sub(STEPS);
@@ -90,7 +90,7 @@ fn step(trace: &Trace, place: usize, depth: usize) -> Step {
     Step { depth, text, reference: reference(&record.fact) }
 }
 
-/// Who was away during the longest exposure, why, and how both ended.
+/// Explains the longest period at risk: which component that propagates pod status was down, why, and when both ended.
 fn meanwhile(trace: &Trace, Unheard { exposure, absence }: Unheard) -> Vec<Step> {
     let text = format!(
         "the longest period at risk of dropping requests lasted {:.1} s; during that period:",
@@ -104,7 +104,7 @@ fn meanwhile(trace: &Trace, Unheard { exposure, absence }: Unheard) -> Vec<Step>
     steps
 }
 
-/// Why each voter that is down is down, and then that there is no quorum.
+/// The chain of events behind each etcd member that is down, followed by the loss of quorum.
 fn quorum(trace: &Trace, last: usize) -> Vec<Step> {
     let mut down = BTreeMap::new();
     for (place, record) in trace.records[..=last].iter().enumerate() {
@@ -142,12 +142,12 @@ fn quorum(trace: &Trace, last: usize) -> Vec<Step> {
     steps
 }
 
-/// What an upgrade that did not complete waited for.
+/// Explains what blocked an upgrade that did not complete.
 fn blocked(finished: &Finished) -> Vec<Step> {
     let Some(trace) = &finished.trace else { return Vec::new() };
     let is_step = |place: &usize| matches!(trace.records[*place].fact, Fact::StepBegan { .. });
     let refused = refused(trace);
-    // Several machines may be drained at a time: the step is that of the pod which stays.
+    // Several nodes may be draining at once, so prefer the phase that led to the refused eviction.
     let own = refused.and_then(|place| tell::leading_to(trace, place).into_iter().find(is_step));
     let began = own.or_else(|| (0..trace.records.len()).rfind(is_step));
     let mut steps: Vec<Step> = began.into_iter().map(|place| step(trace, place, 0)).collect();
@@ -162,7 +162,7 @@ fn blocked(finished: &Finished) -> Vec<Step> {
     steps
 }
 
-/// The last eviction that was refused, of a pod that has not gone since.
+/// The trace index of the last refused eviction of a pod that was not deleted afterwards.
 fn refused(trace: &Trace) -> Option<usize> {
     let mut gone = BTreeSet::new();
     trace.records.iter().rposition(|record| match record.fact {

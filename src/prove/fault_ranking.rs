@@ -20,7 +20,7 @@ pub struct FaultRanking {
     pub failure_rate: FailureRate,
     /// The first variant, if its chance is lower than every other's by more than their confidence intervals.
     pub safest: Option<String>,
-    /// The lowest chance of a flaw first, then the lowest chance of a residual risk.
+    /// The variants, ordered by their chance of a flaw and then of a residual risk, lowest first.
     pub fault_ranking: Vec<VariantRisk>,
 }
 
@@ -36,9 +36,9 @@ pub struct VariantRisk {
     pub flaw_total: Option<Chance>,
     /// The chance per upgrade of any residual risk. `None` if none was found.
     pub residual_total: Option<Chance>,
-    /// The flaws.
+    /// The harm that a different upgrade plan could avoid.
     pub flaws: Vec<StoredRisk>,
-    /// The residual risks.
+    /// The harm that no upgrade plan avoids.
     pub residual_risks: Vec<StoredRisk>,
 }
 

@@ -26,7 +26,7 @@ const FIXED_MAX: usize = 4;
 const CANDIDATES_MAX: usize = 6;
 /// The most remedies that are combined into the fix of one flaw.
 const STEPS_MAX: usize = 3;
-/// The random seeds of a quick proof, beside its enumerated injection points.
+/// The number of random seeds that a quick proof samples in addition to its enumerated injection points.
 const QUICK_SEEDS: u64 = 8;
 
 /// Diagnoses the flaws. The result has one entry for each, which is `None` if its run was not replayed.
@@ -75,7 +75,7 @@ fn problem_of(flaw: &Risk, problems: &[Problem], survey: &Survey<'_>) -> Option<
         Measure::TimeAtRisk if has(&[Cause::ShortPreStop]) => Some(Cause::SlowEndpointUpdate),
         Measure::TimeAtRisk => None,
     };
-    // A failed pod and its restart are the fault itself, which the control runs have too.
+    // Drop causes that are only the injected fault itself (a failed pod and its restart), which control runs have too.
     problem.causes.retain(|cause| !matches!(cause, Cause::NotEvicted | Cause::EarlyReadiness));
     if main.is_some() || problem.causes.is_empty() {
         problem.causes = vec![main.unwrap_or(Cause::SlowRecovery)];
@@ -108,7 +108,7 @@ pub(super) fn explain(
     Ok(())
 }
 
-/// Tests remedies against the injection points of the fault kind that shows a flaw best.
+/// Tests remedies for a flaw at all injection points of the fault kind in the flaw's worst run.
 struct Tester<'a, 'w> {
     plan: &'a Scenario,
     ask: &'a Ask,
@@ -178,7 +178,7 @@ fn is_enumerated(proof: &Proof) -> bool {
     proof.stages.get(1).is_some_and(|stage| stage.complete)
 }
 
-/// A proof inside a larger search: no progress, journal, windows or counterexample.
+/// Runs a proof inside a larger search, without progress reports, journal, vulnerable windows or counterexample.
 pub(super) fn flaws_only(plan: &Scenario, ask: &Ask, outer: &Work<'_>) -> Result<Proof, Failed> {
     let Work { jobs, stop, over, .. } = *outer;
     let mut work = Work { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };

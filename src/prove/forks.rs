@@ -1,4 +1,4 @@
-//! The run without a fault, held at each moment that matters, and the faults that branch off it there.
+//! Pauses the fault-free run at each injection point, and forks it once for each fault to inject there.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,33 +17,34 @@ use crate::scenario::Scenario;
 use crate::sim::{self, Begun, Calm, Grain, Held, Outcome, Simulation, Watch};
 use crate::world::messages::fact::StepPhase;
 
-/// Moments in a batch, at most: as many copies of the run are in memory.
+/// The most forks in a batch. Each keeps a copy of the simulation in memory.
 const COPIES: usize = 48;
-/// Placements that are enumerated whole. Of more, each n-th moment is taken, and the report says so.
+/// The most fault injections that are enumerated exhaustively. Beyond that, only every n-th injection point is used,
+/// and the report says so.
 pub const WHOLE: u64 = 400_000;
-/// The same where one run stands for all that are alike: so many are looked at.
+/// The most fault injections that are enumerated when equivalence classes reduce the number of runs.
 const LOOKED_AT: u64 = 100_000_000;
 
-/// What all placements of one fault have in common.
+/// The inputs that all single-fault runs share.
 pub(super) struct Ground<'a> {
-    /// Held to the objective for one fault.
+    /// The scenario, with the objective for one fault.
     pub(super) plan: &'a Scenario,
     pub(super) classifier: &'a Classifier,
     pub(super) seed: u64,
     pub(super) aimed: &'a [Aimed],
-    /// The same with their settings, which are read from text.
+    /// The full specification of each fault in `aimed`, cached because its default settings are parsed from text.
     faults: Vec<FaultSpec>,
     pub(super) instants: Instants,
     /// The periods of the fault-free run in which a fault is most likely to matter, by label.
     pub(super) activities: Vec<(&'static str, Vec<(Time, Time)>)>,
-    /// Each n-th moment is taken.
+    /// The stride: only every n-th injection point is used.
     pub(super) every: u64,
-    /// How the plan goes without a fault, where faults are followed until they are over.
+    /// The fault-free reference run, if runs may stop early once they have recovered.
     pub(super) calm: Option<Calm>,
 }
 
 impl<'a> Ground<'a> {
-    /// Runs the plan without a fault.
+    /// Runs the scenario without faults to find its injection points.
     pub(super) fn survey(
         (plan, classifier): (&'a Scenario, &'a Classifier),
         seed: u64,
@@ -78,7 +79,7 @@ impl<'a> Ground<'a> {
         FaultSpec { trigger: placed.1, ..self.faults[placed.0].clone() }
     }
 
-    /// How many are taken, about.
+    /// The approximate number of fault injections that will be enumerated.
     pub(super) fn placements(&self) -> u64 {
         self.instants.count() / self.every * self.aimed.len() as u64
     }
@@ -98,24 +99,25 @@ fn activities(outcome: &Outcome) -> Vec<(&'static str, Vec<(Time, Time)>)> {
     ]
 }
 
-/// One fault, by its place, at one moment.
+/// One fault injection: the index of the fault and its trigger.
 pub(super) struct Placed(usize, Trigger);
 
-/// A run that is held right before a moment, and the faults that strike then.
+/// A copy of the fault-free run, paused just before an injection point, and the faults to inject there.
 pub(super) struct Fork {
     held: Simulation,
-    /// Its first moment, counted from the start.
+    /// The index of the first injection point at this fork.
     moment: u64,
     pub(super) at: Time,
-    /// How many events were scheduled when a scenario with such a fault sets its alarm.
+    /// The number of scheduled events at the time when a scenario with this fault would schedule it. This preserves the
+    /// order of simultaneous events.
     armed: u64,
-    /// Those that are run for themselves and their classes.
+    /// The injections that represent their equivalence classes.
     standing: Vec<Placed>,
-    /// Those that were drawn to check the shortcuts by.
+    /// The injections that were sampled to cross-check the shortcuts.
     sample: Vec<Placed>,
 }
 
-/// A fork, and one of its faults.
+/// A fork and one of the faults to inject into it.
 pub(super) type Branch<'f> = (&'f Fork, &'f Placed);
 
 impl Fork {
@@ -127,12 +129,12 @@ impl Fork {
         self.sample.iter().map(move |placed| (self, placed))
     }
 
-    /// What tells the run with this fault from others. Phases that begin together are one moment under several names.
+    /// A key that identifies the resulting run. Phases that start together give several triggers for the same run.
     pub(super) const fn key(&self, placed: &Placed) -> (u64, usize) {
         (self.moment, placed.0)
     }
 
-    /// The run with this fault.
+    /// Clones the paused run and adds this fault.
     pub(super) fn branch(&self, fault: &FaultSpec) -> Simulation {
         let mut run = self.held.clone();
         run.add_fault_as_of(self.armed, fault.clone(), self.at);
@@ -140,28 +142,28 @@ impl Fork {
     }
 }
 
-/// A moment that is still to come.
+/// An injection point that the fault-free run has yet to reach.
 #[derive(Clone, Copy)]
 enum Due {
-    /// Beside a change, by its place.
+    /// Just before or after a leader or endpoint change, given by its index.
     Change(usize),
     /// The start, middle or end of a phase.
     Phase { begun: Begun, part: usize },
 }
 
-/// The forks, one after another.
+/// Advances the fault-free run and yields its forks in batches.
 pub(super) struct Forks<'a> {
     ground: &'a Ground<'a>,
     classes: Classes,
-    /// Whether each fault is of this round.
+    /// For each fault, whether it is injected in this pass.
     taken: Vec<bool>,
     run: Simulation,
-    /// Moments that are known and have not come, by their time and by when their alarm is set.
+    /// The known future injection points, by time and then by scheduling order.
     due: BTreeMap<(Time, u64), Vec<Due>>,
-    /// How many events were scheduled at the start, when alarms for a time are set.
+    /// The number of scheduled events at the start of the run, when faults with a fixed time are scheduled.
     at_start: u64,
     moment: u64,
-    /// Placements so far, and those of them that others stand for.
+    /// Number of injections enumerated so far. `left_out` counts those skipped as equivalent.
     pub(super) placed: u64,
     pub(super) left_out: u64,
 }
@@ -177,7 +179,8 @@ impl<'a> Forks<'a> {
         Ok(Forks { ground, classes, taken, run, due, at_start, moment: 0, placed: 0, left_out: 0 })
     }
 
-    /// The next moments, until so many faults stand or the work is stopped; `None`: there are no more.
+    /// The next forks, until they hold `size` representative injections or the search is cancelled. `None` when there
+    /// are no more.
     pub(super) fn next_batch(&mut self, size: usize, stop: &AtomicBool) -> Result<Option<Vec<Fork>>, Failed> {
         let (mut batch, mut standing) = (Vec::new(), 0);
         while batch.len() < COPIES && standing < size && !stop.load(Ordering::Relaxed) {
@@ -193,11 +196,12 @@ impl<'a> Forks<'a> {
         Ok(Some(batch))
     }
 
-    /// Phases have begun: their starts are now, their other moments are due.
+    /// Forks at the start of these phases, and schedules their later injection points.
     fn begin(&mut self, phases: &[Begun]) -> Option<Fork> {
         let (scheduled, mut starts) = (self.run.scheduled(), Vec::new());
         for &begun in phases {
-            // A phase without a name is told by its time, and an alarm for that very time would ring before it begins.
+            // A phase that no trigger can name is addressed by time. Delay its fault slightly, or it would fire before
+            // the phase starts.
             let (armed, least) = if begun.unit.is_some() { (scheduled, Span::ZERO) } else { (self.at_start, BESIDE) };
             for (part, offset) in self.ground.instants.offsets.get(begun.index).into_iter().flatten().enumerate() {
                 let due = match least.max(*offset) {
@@ -210,7 +214,7 @@ impl<'a> Forks<'a> {
         self.fork((self.run.now(), scheduled), &starts)
     }
 
-    /// The run as it is now, and what branches off it; nothing where others stand for all of that.
+    /// Forks the run in its current state. `None` if all injections here are skipped.
     fn fork(&mut self, (at, armed): (Time, u64), due: &[Due]) -> Option<Fork> {
         let (ground, first) = (self.ground, self.moment);
         self.moment += due.len() as u64;
@@ -233,7 +237,7 @@ impl<'a> Forks<'a> {
 }
 
 impl Due {
-    /// How a scenario names it, and what sort of moment it is.
+    /// The scenario trigger for this injection point, and the properties by which it is classified.
     fn told<'m>(&'m self, at: Time, instants: &'m Instants) -> (Trigger, Moment<'m>) {
         match self {
             Due::Change(place) => {

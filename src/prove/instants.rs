@@ -1,5 +1,5 @@
-//! The moments at which a fault can matter: the start, middle and end of each phase of each step of the fault-free
-//! run, and just before and after each change of a leader and of an endpoint.
+//! The injection points for faults: the start, middle and end of each upgrade phase in the fault-free run, and just
+//! before and after each leader or endpoint change.
 
 use std::collections::BTreeMap;
 
@@ -9,39 +9,39 @@ use crate::sim::Outcome;
 use crate::world::ids::PodId;
 use crate::world::messages::fact::Fact;
 
-/// How long before and after a change a fault strikes.
+/// How long before and after a leader or endpoint change a fault is injected.
 pub(super) const BESIDE: Span = Span::millis(1);
-/// A phase that is shorter has neither a middle nor an end worth telling from its start.
+/// A phase shorter than this gets an injection point only at its start.
 const SHORT: Span = Span::millis(100);
 
-/// What changes right beside a moment.
+/// The leader and endpoint changes next to an injection point.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Beside {
-    /// An etcd member leads anew.
+    /// Whether etcd elects a leader.
     pub leader: bool,
-    /// A controller manager or a scheduler takes its lease.
+    /// Whether a controller manager or scheduler acquires its leader lease.
     pub lease: bool,
     /// Pods whose endpoints change.
     pub pods: Vec<PodId>,
-    /// The moment is after the change, not before it.
+    /// Whether the injection point is after the change rather than before it.
     pub after: bool,
 }
 
-/// The moments of a fault-free run.
+/// The injection points of a fault-free run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Instants {
-    /// For each phase of each step, in order of their start: how long after its start faults strike.
+    /// For each upgrade phase, in order of start time, the offsets from its start at which faults are injected.
     pub offsets: Vec<Vec<Span>>,
-    /// Moments beside changes, in order.
+    /// The injection times next to leader and endpoint changes, in order.
     pub changes: Vec<Time>,
-    /// What changes beside each of them.
+    /// For each time in `changes`, what changes next to it.
     pub beside: Vec<Beside>,
-    /// The plan's first and last phase: from, to.
+    /// The start of the first upgrade phase and the end of the last.
     pub during: (Time, Time),
 }
 
 impl Instants {
-    /// Of the fault-free run.
+    /// Finds the injection points in the outcome and trace of a fault-free run.
     pub fn of(outcome: &Outcome, trace: &Trace) -> Instants {
         let nanos = |seconds: f64| (seconds * 1e9).round() as u64;
         let steps = &outcome.upgrade.steps;
@@ -57,13 +57,13 @@ impl Instants {
         Instants { offsets: offsets.collect(), changes, beside, during }
     }
 
-    /// How many there are.
+    /// The number of injection points.
     pub fn count(&self) -> u64 {
         self.offsets.iter().map(|of| of.len() as u64).sum::<u64>() + self.changes.len() as u64
     }
 }
 
-/// Start, middle and end of a phase of this length, in whole milliseconds.
+/// The offsets of the start, middle and end of a phase of this length, in whole milliseconds.
 fn within(length: Span) -> Vec<Span> {
     if length < SHORT {
         return vec![Span::ZERO];

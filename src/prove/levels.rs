@@ -1,4 +1,4 @@
-//! A proof's answer for each number of faults.
+//! A proof's verdict for each number of injected faults.
 
 use serde::Serialize;
 
@@ -7,18 +7,18 @@ use super::risk::Risk;
 use super::search::plural;
 use crate::sim::outcome::Verdict;
 
-/// Levels up to this number of faults are always listed, even if they were not requested.
+/// Reports always list the verdicts for up to this number of faults, even if they were not requested.
 const ALWAYS_LISTED: u32 = 2;
 
-/// The answer for one number of faults.
+/// The verdict for one number of injected faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Level {
     /// The number of injected faults.
     pub faults: u32,
-    /// `None` if this level was not tested.
+    /// The verdict, or `None` if this number of faults was not tested.
     pub verdict: Option<Verdict>,
-    /// The answer in a few words.
+    /// The result in a few words.
     pub summary: String,
     /// The number of runs.
     pub runs: u64,
@@ -26,7 +26,7 @@ pub struct Level {
     pub reduced: bool,
 }
 
-/// The levels of a proof whose other fields are final.
+/// The verdict for each number of faults. All other fields of `proof` must be final.
 pub(super) fn levels(proof: &Proof) -> Vec<Level> {
     (0..=proof.scope.faults.max(ALWAYS_LISTED)).map(|faults| level(proof, faults)).collect()
 }

@@ -1,16 +1,15 @@
-//! What a plan is held to with a number of faults.
+//! The objective that an upgrade plan is checked against, for each number of faults.
 
 use super::ask::Ask;
 use super::outage::Term;
 use crate::observe::laws::Objective;
 use crate::scenario::{Scenario, of_any_plan};
 
-/// The objective for so many faults: the scenario's own for that number, or for the next smaller one it has; else
-/// what can be asked of any plan.
+/// The objective for this number of faults: the scenario's own for that number or the next lower one, or else a
+/// default.
 ///
-/// Without one of its own, a plan with faults may lose requests, and it may stop, as long as it stops safely. For how long
-/// it may be exposed, and which other laws the faults themselves break, the same faults on an ordinary day say. The terms
-/// of an outage, which were a bound once, are no longer looked at.
+/// By default, an upgrade with faults may lose requests and may stop, provided that it stops safely. Its time at risk
+/// and its other violations are compared with the same faults without an upgrade. The last parameter is unused.
 pub fn with_faults(scenario: &Scenario, ask: &Ask, faults: u32, _: &[Term]) -> Objective {
     let own = scenario.objective_with_faults.iter().rev().find(|(number, _)| *number <= faults);
     let mut objective = match own {
@@ -24,7 +23,7 @@ pub fn with_faults(scenario: &Scenario, ask: &Ask, faults: u32, _: &[Term]) -> O
     objective
 }
 
-/// The scenario held to the objective for so many faults.
+/// A copy of the scenario with the objective for this number of faults.
 pub fn held_to(scenario: &Scenario, ask: &Ask, faults: u32, terms: &[Term]) -> Scenario {
     let mut held = scenario.clone();
     held.objective = with_faults(scenario, ask, faults, terms);

@@ -1,7 +1,7 @@
-//! How long users can be exposed after one machine falls silent: a sum of terms, each with its source.
+//! An upper bound on how long requests can fail after a node goes down, as a sum of delays with their sources.
 //!
-//! Nobody loses zero requests to a node that loses power. What can be promised is a bound, and it is the sum of what
-//! must pass, one after another in the worst case, until no client sends there any more.
+//! A node that loses power always drops some requests. In the worst case, the delays occur one after another until no
+//! client sends to the node any more.
 
 use serde::Serialize;
 
@@ -12,29 +12,29 @@ use crate::world::behaviour::Behaviour;
 use crate::world::components::api::{PING_FINDS_DEAD, TCP_GIVES_UP};
 use crate::world::spec::{Connections, GroupSpec, Spec};
 
-/// One term of the sum.
+/// One delay that contributes to the worst-case outage after a node failure.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Term {
-    /// What must pass.
+    /// The name of the delay, such as `cache sync`.
     pub name: &'static str,
-    /// At most so long, seconds.
+    /// The longest duration of the delay, in seconds.
     pub seconds: f64,
-    /// Where that comes from.
+    /// The setting or mechanism that determines the delay.
     pub source: &'static str,
     #[serde(skip)]
     span: Span,
 }
 
-/// How much longer than its period a standby may wait between two tries for a lease: client-go's `JitterFactor` 1.2
-/// on top of the period. Source: client-go `tools/leaderelection/leaderelection.go` (acquire, `wait.JitterUntil`).
+/// The longest wait between two attempts to acquire a lease, in tenths of the retry period: the period plus client-go's
+/// `JitterFactor` of 1.2. Source: client-go `tools/leaderelection/leaderelection.go` (acquire, `wait.JitterUntil`).
 const RETRY_JITTER_TENTHS: u64 = 22;
 
-/// The longest that a distribution gives, or what it exceeds once in a million.
+/// The maximum of a distribution, or its 99.9999th percentile if it is unbounded.
 fn most(dist: &Dist) -> Span {
     dist.max().unwrap_or_else(|| dist.quantile(Ratio::from_ppm(999_999)))
 }
 
-/// The terms of a scenario, in the order in which they pass.
+/// The delays of the worst-case outage in a scenario, in the order in which they occur.
 pub fn terms(scenario: &Scenario) -> Vec<Term> {
     let spec = &scenario.spec;
     let (plane, timings) = (&spec.control_plane, &spec.timings);
@@ -88,7 +88,7 @@ pub fn terms(scenario: &Scenario) -> Vec<Term> {
     ]
 }
 
-/// How long users keep a connection to a machine that has died.
+/// The longest time that clients keep a connection open to a failed node.
 pub(super) fn kept_for(spec: &Spec) -> Span {
     let kept = |group: &GroupSpec| match group.connections {
         Connections::New => Span::ZERO,
@@ -97,7 +97,7 @@ pub(super) fn kept_for(spec: &Spec) -> Span {
     spec.groups.iter().map(kept).max().unwrap_or_default()
 }
 
-/// What the terms come to.
+/// The total of the delays.
 pub fn sum(terms: &[Term]) -> Span {
     terms.iter().map(|term| term.span).sum()
 }

@@ -1,9 +1,9 @@
-//! Two faults, enumerated: every pair of the named kinds at every pair of targets, the first at the start of any phase
-//! of the fault-free run, the second at the start of the same or any later phase of the run that has the first.
+//! Enumerates pairs of faults over all requested kinds and targets. The first fault is injected at the start of any
+//! phase of the fault-free run, and the second at the start of the same or a later phase.
 //!
-//! The second's moments are those of the disturbed run, so that phases that only the first fault brings about are
-//! among them, and each pair is run once, in the order of its moments. Of alike first faults one is run, and with it one of
-//! alike second ones, unless every pair is asked for.
+//! The second fault's injection points come from the run with the first fault, so they include phases that the first
+//! fault causes. Each pair runs once, in time order. Unless all pairs are requested, equivalent first and second faults
+//! are represented by a few of their class.
 
 use std::sync::atomic::AtomicBool;
 
@@ -20,41 +20,41 @@ use crate::fault::{FaultSpec, Trigger};
 use crate::scenario::Scenario;
 use crate::sim::{Begun, Calm, Held, Simulation};
 
-/// First faults in a batch.
+/// The number of first faults in a batch. Each is combined with all its second faults.
 const BATCH: usize = 16;
-/// One of so many pairs, drawn evenly, is run to the end whatever is known of it.
+/// One in this many pairs, sampled uniformly, is run to the end as a cross-check of early stopping.
 const CHECKED: u64 = 64;
 
-/// What was enumerated.
+/// The result of enumerating pairs of faults.
 #[derive(Clone, Debug)]
 pub struct Pairs {
-    /// Phases of the fault-free run whose start is a moment of the first fault.
+    /// The number of injection points for the first fault: the phase starts of the fault-free run.
     pub instants: u64,
-    /// Kinds and targets.
+    /// The number of combinations of fault kind and target.
     pub aimed: u64,
-    /// Placements of the first fault that were tried.
+    /// The number of injections of the first fault that were run.
     pub firsts: u64,
-    /// What was found.
+    /// The totals of the runs.
     pub tally: Tally,
-    /// Whether all were run: neither did the time that was given end, nor was a refutation found before.
+    /// Whether the enumeration finished, rather than stopping at the time budget or at a refutation.
     pub complete: bool,
 }
 
 impl Pairs {
-    /// Ordered pairs of placements of the fault-free run, before any reduction.
+    /// The number of ordered pairs of injections in the fault-free run, before any reduction.
     pub fn before(&self) -> u64 {
         (self.instants * self.aimed).pow(2)
     }
 }
 
-/// A run that is held, the phase that has just begun there, and which of the faults is the first.
+/// The first fault of a pair: the index of a paused run, the phase that has just started in it, and the fault's index.
 struct First {
     held: usize,
     begun: Begun,
     aimed: usize,
 }
 
-/// Enumerates. `plan` is held to the objective for two faults.
+/// Enumerates pairs of faults. `plan` must have the objective for two faults.
 pub(super) fn pairs(
     plan: &Scenario,
     (seed, classifier): (u64, &Classifier),
@@ -116,7 +116,7 @@ pub(super) fn pairs(
     }
 }
 
-/// Which faults are run when this phase begins, by their places.
+/// The indices of the faults to inject at the start of this phase, without those skipped as equivalent.
 fn standing(classes: &mut Classes, run: &Simulation, begun: &Begun) -> Vec<usize> {
     let lots = classes.lots(run, &[Moment { begun: Some(begun), part: 0, beside: None }]);
     let lots = lots.into_iter().flatten().enumerate();
@@ -127,12 +127,12 @@ fn trigger(begun: &Begun) -> Option<Trigger> {
     begun.unit.map(|unit| Trigger::Phase { unit, phase: begun.phase, offset: crate::base::Span::ZERO })
 }
 
-/// What all pairs have in common.
+/// The inputs that all runs with a pair of faults share.
 struct Ground<'a> {
     plan: &'a Scenario,
     seed: u64,
     classifier: &'a Classifier,
-    /// The plan without a fault, where runs are followed.
+    /// The fault-free reference run, if runs may stop early once they have recovered.
     calm: Option<&'a Calm>,
     aimed: &'a [Aimed],
     reach: Reach,
@@ -140,7 +140,7 @@ struct Ground<'a> {
 }
 
 impl Ground<'_> {
-    /// All pairs with this first fault.
+    /// Runs all pairs that have this first fault.
     fn from(&self, held: &Simulation, first: &First) -> Vec<Ran> {
         let Some(trigger) = trigger(&first.begun) else { return Vec::new() };
         let one = (self.aimed[first.aimed].when(trigger), first.begun.at);
@@ -152,7 +152,7 @@ impl Ground<'_> {
                 let mut run = held.clone();
                 run.add_fault(one.0.clone(), Some(one.1));
                 let mut classes = Classes::new(self.reach, self.aimed, &self.plan.spec, self.seed, u64::MAX);
-                // At the same moment the order of the catalogue decides, so that no pair comes twice.
+                // Simultaneous faults are paired only in catalog order, so that no pair runs twice.
                 let later = standing(&mut classes, &run, &first.begun).into_iter().filter(|place| *place > first.aimed);
                 for second in later {
                     ran.push(self.both(&run, &one, second, &first.begun));
@@ -173,13 +173,13 @@ impl Ground<'_> {
         ran
     }
 
-    /// Whether a pair is run to the end, to see whether that finds more.
+    /// Whether this pair is sampled to run to the end, as a cross-check of early stopping.
     fn checks(&self, at: Time, second: usize, begun: &Begun) -> bool {
         let pair = Name::new("a check of pairs").part(at.nanos()).part(begun.at.nanos());
         Draws::new(self.seed, 1).at(0, pair, second as u64).below(CHECKED) == 0
     }
 
-    /// A run that has the first fault, with a second one from now on.
+    /// Adds the second fault to a copy of `run`, which already has the first, and simulates it.
     fn both(&self, run: &Simulation, (one, at): &(FaultSpec, Time), second: usize, begun: &Begun) -> Ran {
         let Some(trigger) = trigger(begun) else { return Err(Failed::Stopped) };
         let other = self.aimed[second].when(trigger);

@@ -84,7 +84,7 @@ pub struct Patch {
 pub struct ManualChange {
     /// The scenario key, as in [`Needed::path`].
     pub path: String,
-    /// Its value, as TOML.
+    /// The new value, as TOML.
     pub value: String,
     /// What to do. The wording may change between releases.
     pub instruction: String,
@@ -104,10 +104,11 @@ pub struct Note {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Verified {
-    /// With the patch and nothing else.
+    /// The result with only the patch applied.
     #[serde(flatten)]
     pub patch_only: Trial,
-    /// With the manual changes too. `None` if there are none, or if they do not apply to the patched scenario.
+    /// The result with the manual changes too. `None` if there are none, or if they do not apply to the patched
+    /// scenario.
     pub with_manual: Option<Trial>,
 }
 
@@ -226,7 +227,7 @@ fn request(path: String, change: &Needed) -> Request {
     Request { path, value: change.value.clone() }
 }
 
-/// The part of an outcome that a trial sums up.
+/// The fields of one seed's outcome that are aggregated over all seeds.
 struct Sample {
     verdict: Verdict,
     figures: Came,
@@ -250,7 +251,7 @@ impl Sample {
 }
 
 impl Trial {
-    /// Replaces the verdict of the advice, which was found by changing the scenario, if the manifests have another.
+    /// Overrides the verdict of the advice, which came from an edited scenario, if the patched manifests give another.
     pub fn correct(&self, advice: &mut Advice) {
         // A search that ran out of time may have failed on a seed beyond those that it counted.
         let has_other_seeds = advice.out_of_time && advice.verdict == Verdict::Refuted;
@@ -261,7 +262,8 @@ impl Trial {
         }
     }
 
-    /// A cluster that never becomes healthy, for example because the new replicas do not fit, refutes the scenario.
+    /// Simulates the scenario on `seeds` seeds. A cluster that never becomes healthy, for example because the new
+    /// replicas do not fit, counts as refuted.
     fn of(plan: &Scenario, seeds: u64, crew: &Crew<'_, '_>) -> Result<Trial, Failed> {
         let seeds = seeds.max(1);
         match Trial::simulate(plan, seeds, crew) {
@@ -292,7 +294,8 @@ impl Trial {
         let reviewed = |seed| caught(seed, Vec::new, || review::run(plan, seed, watch())).map(|it| it.outcome);
         let mut failing: Vec<(u64, &Sample)> =
             (1..).zip(&samples).filter(|(_, it)| it.verdict != Verdict::Holds).collect();
-        // The review of a failing seed may blame assumed infrastructure, and then the next failing seed decides.
+        // A seed's failure may be due only to assumed infrastructure. In that case the next failing seed decides the
+        // verdict.
         failing.sort_by_key(|(seed, sample)| (sample.verdict != Verdict::Refuted, *seed));
         let outcome = loop {
             let Some((seed, sample)) = failing.first() else { break reviewed(ENUMERATED_SEED)? };

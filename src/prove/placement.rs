@@ -1,20 +1,20 @@
-//! A fault of a proof: a kind, a target, a moment.
+//! The combinations of fault kind and target that a proof injects.
 
 use crate::fault::{FaultEntry, FaultSpec, Target, Trigger};
 use crate::world::ids::PoolId;
 use crate::world::spec::{Place, Spec};
 
-/// A fault without its moment.
+/// A fault kind and its target, without an injection time.
 #[derive(Clone, Copy, Debug)]
 pub struct Aimed {
-    /// Its kind, with the settings' defaults.
+    /// The fault kind. It is injected with its default settings.
     pub kind: &'static FaultEntry,
-    /// Whom it hits.
+    /// The node, pod or component that the fault hits.
     pub target: Target,
 }
 
 impl Aimed {
-    /// Every kind at every target, in the order of the catalogue.
+    /// Every combination of these kinds with their possible targets, in the order of `kinds`.
     pub fn all(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<Aimed> {
         let at = |kind: &&'static FaultEntry| {
             let kind = *kind;
@@ -23,8 +23,8 @@ impl Aimed {
         kinds.iter().flat_map(at).collect()
     }
 
-    /// Every kind at every target that serves anybody: a machine that only sends requests measures the plan, and what
-    /// befalls it says nothing about one.
+    /// Every combination of kind and target, except for nodes that only run the simulated clients. A fault there says
+    /// nothing about the upgrade.
     pub(super) fn in_service(kinds: &[&'static FaultEntry], spec: &Spec) -> Vec<Aimed> {
         let measures = |pool: PoolId| {
             let of = &spec.pools[pool];
@@ -37,7 +37,8 @@ impl Aimed {
         Aimed::all(kinds, spec).into_iter().filter(|aimed| !is_instrument(aimed)).collect()
     }
 
-    /// The kind at all targets that could as well have been this one: any machine that serves, any pod of the app, any master.
+    /// The targets equivalent to `target` for this kind: any worker, any pod of the same workload, or any control-plane
+    /// node.
     pub(super) fn alike(kind: &'static FaultEntry, target: Target, spec: &Spec) -> Vec<Target> {
         let same = |other: Target| match (target, other) {
             (Target::Machine { .. }, Target::Machine { .. }) | (Target::Master(_), Target::Master(_)) => true,
@@ -49,7 +50,7 @@ impl Aimed {
         if alike.is_empty() { vec![target] } else { alike }
     }
 
-    /// The fault at its moment.
+    /// The full fault specification with this trigger.
     pub fn when(&self, trigger: Trigger) -> FaultSpec {
         FaultSpec {
             kind: self.kind,

@@ -12,7 +12,7 @@ pub(super) const WINDOWS: &str = "measuring vulnerable windows";
 /// The stage that tests fixes for flaws.
 pub(super) const FIXES: &str = "testing fixes";
 
-/// The start of the name of every stage that samples seeds.
+/// The prefix of the name of every stage that samples seeds.
 const SAMPLING: &str = "random runs";
 
 /// The name of the stage that samples seeds with this many random faults.

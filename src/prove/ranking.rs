@@ -39,7 +39,7 @@ const TRADE_OFFS: [Figure; 3] = [Figure::Exposure, Figure::Length, Figure::Extra
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Difference {
-    /// The figure.
+    /// The figure that is compared.
     pub figure: Figure,
     /// Confidence interval of the median difference. `None` if there are too few seeds, or if the figure counts seeds.
     pub interval: Option<(f64, f64)>,
@@ -49,9 +49,9 @@ pub struct Difference {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Tie {
-    /// Its name.
+    /// The variant's name.
     pub name: String,
-    /// The criterion that ranks it behind the first, possibly by chance. `None` if all criteria are equal.
+    /// The criterion that ranks the variant behind the first, possibly by chance. `None` if all criteria are equal.
     pub ranked_by: Option<Difference>,
     /// The figures that do differ significantly.
     pub differs: Vec<Difference>,
@@ -62,13 +62,13 @@ pub struct Tie {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum NoWinner {
-    /// A scheduled fault did not fire during its upgrade.
+    /// A scheduled fault did not fire during the variant's upgrade.
     FaultMissed,
-    /// It never completes the upgrade.
+    /// The variant never completes the upgrade.
     NotCompleted,
     /// No variant meets the objectives on every seed.
     ObjectivesNotMet,
-    /// It is not significantly better than every other variant.
+    /// The variant is not significantly better than every other.
     Tie,
 }
 
@@ -81,7 +81,7 @@ pub(super) struct Ranking {
     pub(super) no_winner: Option<NoWinner>,
 }
 
-/// What a figure is in a single run.
+/// How to read a ranking figure from a single run.
 enum Measure {
     /// Whether the run succeeded. Compared with the McNemar test.
     Success(fn(&Row, &Drawn) -> bool),
@@ -102,7 +102,7 @@ impl Figure {
         }
     }
 
-    /// `Less` if `one` is better.
+    /// Compares two variants on this figure. Returns `Less` if `one` is better.
     fn order(self, one: &Row, other: &Row) -> Ordering {
         let by = |figure: fn(&Row) -> f64| figure(one).total_cmp(&figure(other));
         match self {

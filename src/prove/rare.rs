@@ -26,7 +26,7 @@ use crate::statistics::binomial::clopper_pearson;
 use crate::statistics::splitting::{self, Passed, Rare, Replicate};
 use crate::world::ids::AppId;
 
-/// Levels of an app's ready pods: more of them are not worth their runs.
+/// The most splitting levels for a workload's Ready pods. More would cost more runs than they save.
 const LEVELS_MAX: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
 const EXPECTED_FAULTS_MAX: f64 = 1.0;
@@ -38,57 +38,57 @@ const NEGLIGIBLE: f64 = 0.01;
 /// Runs between two progress reports.
 const BATCH: u64 = 512;
 
-/// What is rare, and how far a run is from it.
+/// The rare event to estimate, which also defines how far a run is from that event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Distance {
-    /// Members that etcd has to spare, to none and one too few.
+    /// etcd loses quorum. The distance is the number of members that would have to fail.
     EtcdQuorum,
-    /// Ready pods of an app, to none.
+    /// A workload has no Ready pod. The distance is its number of Ready pods.
     ReadyPods(AppId),
 }
 
-/// What is asked.
+/// The options of a rare-event estimate.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct RareAsk {
-    /// The probability of what.
+    /// The event whose probability is estimated.
     pub distance: Distance,
-    /// Runs at each level of a replicate.
+    /// The number of runs at each splitting level of a replicate.
     pub effort: u64,
-    /// Independent replicates, 2 at least.
+    /// The number of independent replicates, at least 2.
     pub replicates: u64,
-    /// Of the interval.
+    /// The confidence level of the interval.
     pub confidence: f64,
-    /// A probability that the answer is held against.
+    /// The highest acceptable probability, if any.
     pub bound: Option<f64>,
 }
 
-/// There is no such distance in a scenario.
+/// Why a named event cannot be estimated for a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoDistance {
-    /// The text names none.
+    /// The name matches no event or workload.
     #[error("unknown event `{name}`: expected `etcd-quorum`, or `ready:` followed by a workload name")]
     Unknown {
-        /// What was asked for.
+        /// The unknown name.
         name: String,
-        /// The app that was probably meant.
+        /// The most similar valid event name, if any.
         nearest: Option<String>,
     },
-    /// Nobody sees it: the offer's own etcd is modelled as three members that its customers are told nothing of.
+    /// etcd is not observable in a managed control plane. It is modelled as three members that customers cannot see.
     #[error(
         "`etcd-quorum` cannot be estimated: etcd is not observable in the managed control plane of strategy \
          `{strategy}`"
     )]
     Hidden {
-        /// The strategy.
+        /// The name of the strategy with the managed control plane.
         strategy: &'static str,
     },
 }
 
 impl Distance {
-    /// `etcd-quorum`, or `ready:web`.
+    /// Parses an event name, such as `etcd-quorum` or `ready:web`.
     ///
     /// # Errors
-    /// When it is neither, or cannot be seen.
+    /// If the name is unknown, or the event is not observable in this scenario.
     pub fn named(name: &str, scenario: &Scenario) -> Result<Distance, NoDistance> {
         let unknown = |nearest| NoDistance::Unknown { name: name.to_owned(), nearest };
         let apps = || scenario.spec.apps.entries().map(|(app, spec)| (app, spec.name.as_str()));
@@ -106,16 +106,16 @@ impl Distance {
         }
     }
 
-    /// How far from it a healthy cluster is.
+    /// The distance of a healthy cluster from the event.
     fn whole(self, scenario: &Scenario) -> u32 {
         match self {
-            // All but the majority, and one more.
+            // The failure tolerance, plus the member whose failure breaks quorum.
             Distance::EtcdQuorum => (scenario.spec.control_plane.replicas - 1) / 2 + 1,
             Distance::ReadyPods(app) => scenario.spec.apps[app].replicas,
         }
     }
 
-    /// How far from it a run was at the worst moment so far.
+    /// The smallest distance from the event that the run has reached so far.
     fn nearest(self, run: &Simulation) -> u32 {
         match self {
             Distance::EtcdQuorum => u32::try_from(run.fewest_spare_members() + 1).unwrap_or(0),
@@ -124,44 +124,44 @@ impl Distance {
     }
 }
 
-/// A level, for people and programs.
+/// The run counts of one splitting level, or of one number of faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LevelFigures {
-    /// What it is to be there.
+    /// A description of the level, such as `ready pods: 1`.
     pub what: String,
-    /// Runs that went for it, over all replicates.
+    /// The number of runs that attempted this level, over all replicates.
     pub runs: u64,
-    /// Of which so many reached it.
+    /// The number of runs that reached this level.
     pub reached: u64,
 }
 
-/// What was found.
+/// The estimated probability of a rare event.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct RareFound {
-    /// Of these keys.
+    /// Version of this JSON format.
     pub schema: u32,
-    /// Of what.
+    /// The scenario that was simulated.
     pub scenario: ScenarioId,
-    /// Of the simulator.
+    /// Version of the simulation model.
     pub model_version: &'static str,
-    /// The probability of what.
+    /// A description of the event.
     pub of: String,
-    /// The probability, that it happens before the plan, or the horizon, has ended.
+    /// The probability that the event occurs before the upgrade ends or the simulated time limit is reached.
     #[serde(serialize_with = "probability::one")]
     pub probability: f64,
-    /// Its interval, approximate.
+    /// The approximate confidence interval of the probability.
     #[serde(serialize_with = "probability::interval")]
     pub interval: [f64; 2],
-    /// Confidence of the interval.
+    /// The confidence level of the interval.
     pub confidence: f64,
-    /// Independent replicates.
+    /// The number of independent replicates.
     pub replicates: u64,
-    /// The way there.
+    /// The run counts of each splitting level or number of faults.
     pub levels: Vec<LevelFigures>,
-    /// What it is held against.
+    /// The highest acceptable probability, if one was given.
     #[serde(serialize_with = "probability::optional")]
     pub bound: Option<f64>,
-    /// Whether it is below: holds, refuted, or undecided. Without a bound: whether there is a figure.
+    /// Whether the probability is below `bound`. Without a bound, it is `holds` if there is an estimate.
     pub verdict: Verdict,
 }
 
@@ -187,11 +187,11 @@ pub struct RareEstimate {
     pub estimator: Estimator,
 }
 
-/// Runs on their way to something rare.
+/// Adapts a scenario and a rare event to the multilevel splitting algorithm.
 struct Course<'a> {
     plan: &'a Scenario,
     distance: Distance,
-    /// How near each level is, the first first; the last is 0.
+    /// The distance from the event at each level, in descending order. The last is 0.
     levels: Vec<u32>,
     stop: &'a std::sync::atomic::AtomicBool,
 }
@@ -221,7 +221,7 @@ impl Rare for Course<'_> {
     }
 }
 
-/// Whether some fault of a plan comes by a rate; without one, nothing here can become more likely.
+/// Whether the scenario has a rate-based fault (`every`), which a rare-event estimate needs.
 pub fn has_rates(plan: &Scenario) -> bool {
     plan.faults.iter().any(|fault| matches!(fault.trigger, Trigger::Every(_)))
 }
@@ -248,7 +248,7 @@ pub fn estimate(plan: &Scenario, ask: &RareAsk, work: &mut Work<'_>) -> Result<R
     Ok(RareEstimate { found: found(plan, ask, figures), estimator })
 }
 
-/// The result of either method.
+/// A probability estimate, from sampling by fault count or from splitting.
 struct Figures {
     probability: f64,
     interval: Interval,
@@ -327,9 +327,10 @@ fn by_fault_count(rates: &Rates<'_>, ask: &RareAsk, crew: &Crew<'_, '_>) -> Resu
             }
         }
         figures.levels.push(LevelFigures { what: plural(faults, "fault"), runs, reached });
-        // Sampling cannot bound the fault-free part this low, so it counts only if it was observed. The report says so.
+        // Sampling cannot bound the fault-free probability this low, so it counts only if the event was observed. The
+        // report says so.
         if faults > 0 || reached > 0 {
-            // Halving the risk each time makes all the intervals hold together.
+            // Halve the error probability for each interval, so that all intervals hold simultaneously.
             risk /= 2.0;
             let share = clopper_pearson(reached, runs, 1.0 - risk);
             figures.probability += weight(faults) * reached as f64 / runs as f64;
@@ -370,7 +371,7 @@ fn by_splitting(plan: &Scenario, ask: &RareAsk, crew: &Crew<'_, '_>) -> Result<F
     Ok(Figures { probability: estimate.mean, interval: estimate.interval, levels })
 }
 
-/// How near each level is, from the first that is not the whole to 0.
+/// The distances of the splitting levels, in descending order from below `whole` to 0.
 fn levels(whole: u32) -> Vec<u32> {
     let count = whole.min(LEVELS_MAX);
     (1..=count).map(|level| whole - whole * level / count.max(1)).collect()
@@ -395,7 +396,7 @@ fn found(plan: &Scenario, ask: &RareAsk, figures: Figures) -> RareFound {
         verdict: match ask.bound {
             Some(bound) if low > bound => Verdict::Refuted,
             Some(bound) if high > bound => Verdict::Undecided,
-            // There is an upper limit, but no estimate.
+            // The event was never observed, so there is an upper limit but no estimate.
             None if probability == 0.0 => Verdict::Undecided,
             Some(_) | None => Verdict::Holds,
         },

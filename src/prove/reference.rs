@@ -1,8 +1,8 @@
-//! Where the rule behind a fact can be read.
+//! Maps trace events to the upstream code or documentation that defines the simulated behavior.
 
 use crate::world::messages::fact::{Fact, Loss};
 
-/// The file, page or issue that has the rule; `None` for what needs none.
+/// The upstream file or document that defines the behavior behind a trace event, if there is one.
 pub fn reference(fact: &Fact) -> Option<&'static str> {
     Some(match fact {
         Fact::Evicted { .. } | Fact::EvictionRefused { .. } => "kubernetes pkg/registry/core/pod/storage/eviction.go",
@@ -34,7 +34,7 @@ pub fn reference(fact: &Fact) -> Option<&'static str> {
     })
 }
 
-/// How a request is lost so.
+/// The reference that explains a cause of lost requests.
 const fn of_loss(loss: Loss) -> &'static str {
     match loss {
         Loss::Refused => "RFC 9293 3.5.2: TCP answers a segment for a closed port with a reset",

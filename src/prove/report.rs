@@ -1,4 +1,5 @@
-//! What a proof found. The JSON of `rollproof prove` is this, field by field; names are stable, more may be added.
+//! The result of a proof. `rollproof prove` prints it as JSON, field by field. Field names are stable; new fields may
+//! be added.
 
 use std::collections::BTreeMap;
 
@@ -22,35 +23,34 @@ use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::statistics::sequential::{Decision, confidence_sequence};
 use crate::statistics::{Interval, sequential::Count};
 
-/// What a proof found.
+/// The result of a proof: its verdict, scope and evidence.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Proof {
     /// Version of this format.
     pub schema: u32,
-    /// Which scenario.
+    /// The scenario that was tested.
     pub scenario: ScenarioId,
-    /// Version of the model.
+    /// Version of the simulation model.
     pub model_version: String,
-    /// Fingerprint of the samplers, 32 hexadecimal digits.
+    /// Fingerprint of the random samplers, as 32 hexadecimal digits.
     pub samplers: String,
     /// The strategy's name.
     pub strategy: String,
-    /// The answer.
+    /// The overall verdict.
     pub verdict: Verdict,
-    /// The answer in a sentence.
+    /// The result in one sentence.
     pub finding: String,
-    /// The answer without faults, with one fault, with two, and so on.
+    /// The verdict without faults, with one fault, with two, and so on.
     pub levels: Vec<Level>,
     /// If the plan is refuted without faults, the problems in a run that shows it, worst first.
     pub findings: Vec<crate::sim::findings::Finding>,
     /// The flaws and residual risks.
     #[serde(flatten)]
     pub risks: Risks,
-    /// What faults cost on an ordinary day, and what in this upgrade, by their kinds.
+    /// The time at risk that each fault kind causes without and with the upgrade.
     pub quiet_day: Vec<QuietDay>,
-    /// What to do about it, one line each: changes that were tried on the run that refutes the plan. Empty where nothing was
-    /// tried.
+    /// Suggested next steps, one per line, such as changes that were tested on the refuting run. May be empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
     /// Why the search is incomplete, one line each. Gaps and assumptions can also leave a proof undecided.
@@ -61,28 +61,30 @@ pub struct Proof {
     /// Problems that the cluster had before the upgrade.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub existing_problems: Vec<String>,
-    /// What the answer is about.
+    /// The faults, invariants and seeds that the verdict covers.
     pub scope: Scope,
-    /// What the plan is held to, by number of faults.
+    /// The objective that the plan was checked against, for each number of faults.
     pub objectives: Vec<HeldTo>,
-    /// How long users can be exposed after one machine's death, term by term.
+    /// The delays that add up to the worst-case outage after one node fails.
     pub outage: Vec<Term>,
-    /// What the terms come to, seconds.
+    /// The sum of the `outage` delays, in seconds.
     pub outage_s: f64,
-    /// What the scenario itself shows, before any run.
+    /// The findings of the static checks.
     pub checks: Vec<Finding>,
-    /// What was run, in order.
+    /// The stages of the search, in order.
     pub stages: Vec<Stage>,
-    /// The shortest run found that refutes the plan.
+    /// The smallest run found that refutes the plan.
     pub counterexample: Option<Counterexample>,
-    /// How likely a run of the plan is to fail, where faults an hour were given.
+    /// The probability that an upgrade fails, if a rate of faults per hour was given.
     pub weighed: Option<Weighed>,
     /// Hash of all runs' digests, 32 hexadecimal digits.
     pub digest: String,
-    /// After how many looks at the clock the time that was given was over, if it was, for a certificate.
+    /// The number of time budget checks that passed before the budget ran out, if it did. Used for the proof
+    /// certificate.
     #[serde(skip)]
     pub over_after: Option<u64>,
-    /// What each batch found, in order, for a certificate. The JSON has what they say of the shortcuts.
+    /// The result of each batch, in order, for the proof certificate. The JSON has only the cross-check of the
+    /// shortcuts.
     #[serde(rename = "shortcuts", serialize_with = "super::shortcuts::written")]
     pub batches: Vec<(String, Tally)>,
     /// The violations of each batch that has any, for a certificate.
@@ -98,48 +100,49 @@ impl Proof {
     }
 }
 
-/// What an answer is about.
+/// The faults, invariants and seeds that a proof's verdict covers.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Scope {
-    /// Up to so many faults at once.
+    /// The maximum number of faults in one run.
     pub faults: u32,
-    /// Kinds of faults.
+    /// The names of the requested fault kinds.
     pub kinds: Vec<&'static str>,
-    /// Those of them that find no target in this cluster, and so took no part.
+    /// The requested fault kinds that have no target in this cluster, and so were not injected.
     pub without_target: Vec<&'static str>,
-    /// Laws; `None`: those of each objective.
+    /// The invariants that were checked. `None` means those of each objective.
     pub laws: Option<Vec<&'static str>>,
-    /// Most seeds for each number of faults.
+    /// The maximum number of seeds for each number of faults.
     pub seeds: u64,
-    /// The rate of failure that seeds are to exclude.
+    /// The highest acceptable fraction of failing runs.
     pub bound: f64,
-    /// With which confidence.
+    /// The confidence level for `bound`.
     pub confidence: f64,
-    /// The seed whose draws the enumeration has.
+    /// The seed of the runs in which faults were enumerated.
     pub enumerated_seed: u64,
-    /// Whether static checks took part.
+    /// Whether the static checks were run.
     pub static_checks: bool,
-    /// Whether every placement of a fault was run, alike ones too.
+    /// Whether every injection point was run, including equivalent ones.
     pub every_placement: bool,
-    /// Whether the search ended with the first batch that refuted the plan.
+    /// Whether the search was to stop after the first batch that refutes the plan.
     pub fail_fast: bool,
 }
 
-/// Faults of some kinds on an ordinary day, and in the upgrade.
+/// The time at risk that a combination of fault kinds causes without and with the upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct QuietDay {
-    /// Their kinds, joined by a plus sign.
+    /// The fault kinds, joined by a plus sign.
     pub faults: String,
-    /// Longest exposure on an ordinary day, seconds.
+    /// The longest time at risk without an upgrade, in seconds.
     pub exposed_s: f64,
-    /// Whether it does not end then, either.
+    /// Whether some run never recovers even without an upgrade.
     pub lasts: bool,
-    /// Longest exposure in this upgrade, seconds.
+    /// The longest time at risk during the upgrade, in seconds.
     pub in_upgrade_s: f64,
 }
 
 impl QuietDay {
-    /// What the stages of a search found, the greatest difference first.
+    /// One entry for each combination of fault kinds in these stages, ordered by the time at risk that the upgrade
+    /// adds, most first.
     pub(super) fn all(stages: &[Stage]) -> Vec<QuietDay> {
         let mut kinds: BTreeMap<&String, Ordinary> = BTreeMap::new();
         for (faults, ordinary) in stages.iter().flat_map(|stage| &stage.tally.ordinary) {
@@ -159,29 +162,29 @@ impl QuietDay {
     }
 }
 
-/// What a plan is held to with a number of faults.
+/// The objective that the plan is checked against with a given number of faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct HeldTo {
-    /// The number.
+    /// The number of injected faults.
     pub faults: u32,
-    /// Whether the scenario says so itself.
+    /// Whether the objective comes from the scenario rather than from the default.
     pub own: bool,
-    /// In words.
+    /// The objective's conditions in words.
     pub says: Vec<String>,
 }
 
-/// How runs were chosen.
+/// How the runs of a stage were chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Method {
-    /// All of a stated set.
+    /// Systematically, from a defined set of fault injections.
     Enumerated,
     /// At random, until a sequential test decides.
     Sampled,
 }
 
 impl Method {
-    /// In a word.
+    /// The method's name in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Method::Enumerated => "enumerated",
@@ -190,39 +193,39 @@ impl Method {
     }
 }
 
-/// One part of the search.
+/// One stage of a proof's search, with its results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Stage {
-    /// Faults at once.
+    /// The number of faults in each run.
     pub faults: u32,
     /// How runs were chosen.
     pub method: Method,
-    /// Moments, where they were enumerated.
+    /// The number of injection points, if they were enumerated.
     pub moments: Option<u64>,
-    /// Pairs of kind and target.
+    /// The number of combinations of fault kind and target.
     pub aimed: u64,
-    /// Each n-th moment was taken; 1: all.
+    /// The stride: only every n-th injection point was used. 1 means all.
     pub every: u64,
-    /// Placements before any reduction.
+    /// The number of possible fault injections before any reduction.
     pub placements_before: Option<u64>,
-    /// What was left out; nothing where every placement was run to the end.
+    /// The injections that were skipped as equivalent. `None` if every one was run to the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alike: Option<Alike>,
-    /// Placements of the first of two faults that were tried.
+    /// For pairs of faults, the number of injections of the first fault that were run.
     pub firsts: Option<u64>,
-    /// Whether it came to its end.
+    /// Whether the stage finished.
     pub complete: bool,
-    /// What the sequential test came to: `below`, `above`, or nothing.
+    /// The sequential test's decision on the failure rate: `below` or `above` the bound. `None` if there is none.
     pub decision: Option<&'static str>,
-    /// Where the rate of failure lies, at any moment of looking, with the confidence that was asked for.
+    /// The confidence interval of the failure rate. It is valid regardless of when sampling stopped.
     pub rate: Option<[f64; 2]>,
-    /// What was found.
+    /// The totals of the stage's runs.
     #[serde(flatten)]
     pub tally: Tally,
 }
 
 impl Stage {
-    /// Of one fault, enumerated.
+    /// The stage for enumerated single faults.
     pub fn singles(found: Singles) -> Stage {
         let before = found.instants * found.aimed;
         Stage {
@@ -246,7 +249,7 @@ impl Stage {
         Stage { rate: None, ..Stage::sampled(Sampled { faults: 1, tally, decision: None }, aimed, 0.5) }
     }
 
-    /// Of pairs.
+    /// The stage for enumerated pairs of faults.
     pub fn pairs(found: Pairs) -> Stage {
         Stage {
             faults: 2,
@@ -264,7 +267,7 @@ impl Stage {
         }
     }
 
-    /// Of seeds.
+    /// The stage for randomly sampled seeds.
     pub fn sampled(found: Sampled, aimed: u64, confidence: f64) -> Stage {
         let count = Count { failed: found.tally.refuted, runs: found.tally.runs };
         let Interval { low, high } = confidence_sequence(count, confidence);

@@ -23,7 +23,7 @@ pub const DEFAULT_MTBF: Span = Span::mins(90 * 24 * 60);
 pub struct Risk {
     /// Identifies the mechanism across proofs, such as `total-outage/web` or `unavoidable/node-power-off`.
     pub id: String,
-    /// The number of injected faults that it takes.
+    /// The number of injected faults needed to trigger the risk.
     pub faults: u32,
     /// The mechanism in a few words.
     pub title: String,
@@ -36,9 +36,9 @@ pub struct Risk {
     /// The chance per upgrade at the assumed failure rate, over all fault kinds.
     #[serde(flatten)]
     pub chance: Option<Chance>,
-    /// The fault kinds that trigger it, the longest window first.
+    /// The fault kinds that trigger the risk, longest vulnerable window first.
     pub by_fault: Vec<Trigger>,
-    /// The worst run.
+    /// The run with the most extra harm.
     pub worst: WorstRun,
     /// A change that removes a flaw.
     pub fix: Option<Fix>,
@@ -56,7 +56,7 @@ pub struct Fix {
     pub description: String,
     /// The change as `--set` arguments. Empty if it was not tested.
     pub set: Vec<String>,
-    /// Whether the flaw disappears with it, at every injection point of the fault kind of the worst run.
+    /// Whether the change removed the flaw at every injection point of the fault kind of the worst run.
     pub tested: bool,
 }
 
@@ -64,7 +64,7 @@ pub struct Fix {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Chance {
-    /// The estimate.
+    /// The point estimate of the probability.
     #[serde(serialize_with = "probability::one")]
     pub chance: f64,
     /// The confidence interval of the estimate.
@@ -80,7 +80,7 @@ pub struct Trigger {
     pub kind: String,
     /// Whether a fault targets the control plane.
     pub control_plane: bool,
-    /// The number of runs in the proof that show it.
+    /// The number of runs in the proof in which this fault kind triggered the risk.
     pub runs: u64,
     /// The vulnerable window, if it was measured.
     #[serde(flatten)]
@@ -91,7 +91,7 @@ pub struct Trigger {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Window {
-    /// The estimate, in seconds.
+    /// The estimated length of the vulnerable window, in seconds.
     pub window_s: f64,
     /// The confidence interval of the estimate, in seconds.
     pub window_interval_s: [f64; 2],
@@ -107,9 +107,9 @@ pub struct Window {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct WorstRun {
-    /// Its seed.
+    /// The seed of the run.
     pub seed: u64,
-    /// Its faults, each as the keys of a `[[fault]]` table.
+    /// The injected faults, each as the keys of a `[[fault]]` table.
     pub faults: Vec<String>,
     /// The violated invariant.
     pub invariant: String,
@@ -119,9 +119,10 @@ pub struct WorstRun {
     pub workload: Option<String>,
     /// The value of `measure`, in seconds. For `etcd-quorum`, the time without quorum.
     pub harm_s: f64,
-    /// The same figure with the same faults and no upgrade.
+    /// The value of `measure` with the same faults and no upgrade, in seconds.
     pub control_s: Option<f64>,
-    /// The same figure with the same faults and only the unavoidable events. `None` if none overlapped the harm.
+    /// The value of `measure` with the same faults and only the upgrade's unavoidable events. `None` if none overlapped
+    /// the harm.
     pub unavoidable_s: Option<f64>,
     /// The number of lost requests.
     pub lost: u64,
@@ -174,7 +175,7 @@ pub(crate) struct RiskMap {
     /// The injected kinds, each with its number of targets.
     pub(crate) kinds: Vec<(&'static str, u64)>,
     pub(crate) marks: Vec<Mark>,
-    /// What happens in the fault-free run, by label.
+    /// The periods of the fault-free upgrade to highlight, such as drains and leader failovers, by label.
     pub(crate) activities: Vec<(&'static str, Vec<(Time, Time)>)>,
     pub(crate) end: Time,
 }
@@ -183,11 +184,11 @@ pub(crate) struct RiskMap {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StoredRisk {
-    /// See [`Risk::id`].
+    /// The id of the failure mechanism. See [`Risk::id`].
     pub id: String,
-    /// See [`Risk::window_s`].
+    /// The vulnerable window, in seconds. See [`Risk::window_s`].
     pub window_s: Option<f64>,
-    /// See [`WorstRun::harm_s`].
+    /// The harm in the worst run, in seconds. See [`WorstRun::harm_s`].
     pub harm_s: f64,
 }
 
@@ -341,7 +342,7 @@ pub(super) fn one_line(keys: &FaultKeys) -> String {
     keys.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
 }
 
-/// The groups of each mechanism, by its id. Flaws come first, and within each list the worst.
+/// Groups the violations by failure mechanism id. Flaws come first, and the worst comes first within each list.
 pub(super) fn mechanisms(found: &Violations) -> Vec<(String, Vec<&Group>)> {
     let mut by_id: BTreeMap<String, Vec<&Group>> = BTreeMap::new();
     for group in &found.groups {

@@ -1,7 +1,7 @@
-//! Seeds one after another, each with so many faults at random moments, until a sequential test decides.
+//! Samples seeds, each with a fixed number of faults at random times, until a sequential test decides.
 //!
-//! The statement is about plans with exactly that many faults: a kind drawn evenly of those asked for, a target of
-//! it, a moment drawn evenly over the length of the fault-free upgrade. How likely that many faults are, `weighing` says.
+//! Each fault's kind, target and time within the fault-free upgrade are sampled uniformly. The result is conditional on
+//! that number of faults; `weighing` accounts for how likely each number is.
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,35 +18,35 @@ use crate::scenario::Scenario;
 use crate::sim::{Simulation, Watch};
 use crate::statistics::sequential::{Count, Decision, RateTest};
 
-/// Seeds in a batch. The first ones are smaller, since one failing seed answers the question.
+/// Seeds per batch. The first batches are smaller, because one failing seed already refutes the plan.
 const BATCH: u64 = 256;
 const FIRST_BATCH: u64 = 8;
 
-/// What seeds found.
+/// The result of sampling seeds with a fixed number of faults.
 #[derive(Clone, Debug)]
 pub struct Sampled {
-    /// How many faults each seed had.
+    /// The number of faults in each run.
     pub faults: u32,
-    /// What was found, in the order of the seeds, from seed 1.
+    /// The totals of the runs, aggregated in seed order from seed 1.
     pub tally: Tally,
-    /// What the test came to; `None`: too few seeds.
+    /// The decision of the sequential test, or `None` if there were too few seeds.
     pub decision: Option<Decision>,
 }
 
-/// What is asked of seeds.
+/// The parameters for sampling seeds with a fixed number of faults.
 pub(super) struct Question<'a> {
     pub(super) runner: Runner<'a>,
     pub(super) faults: u32,
     pub(super) test: RateTest,
-    /// The targets of each kind.
+    /// The possible targets, grouped by fault kind.
     pub(super) kinds: &'a [Vec<Aimed>],
-    /// When faults strike.
+    /// The period in which faults are injected.
     pub(super) during: (Time, Time),
-    /// Seeds, at least and at most.
+    /// The minimum and maximum number of seeds.
     pub(super) seeds: RangeInclusive<u64>,
 }
 
-/// Seeds so far. It can be left and taken up again: where it was left changes nothing of what it comes to.
+/// The state of seed sampling. It can be paused and resumed without changing the result.
 #[derive(Debug, Default)]
 pub(super) struct Sampling {
     sum: Sum,
@@ -54,12 +54,12 @@ pub(super) struct Sampling {
     decision: Option<Decision>,
     /// The last seed that was run.
     last: u64,
-    /// The time that was given is over.
+    /// Whether the time budget ran out during a batch.
     late: bool,
 }
 
 impl Sampling {
-    /// Goes on until the question is answered, or so many seeds have been run.
+    /// Runs batches of seeds until the test decides or seed `until` has been run.
     pub(super) fn go_on(&mut self, asked: &Question<'_>, until: u64, crew: &mut Crew<'_, '_>) -> Result<(), Failed> {
         let faults = asked.faults;
         let what = progress::sampling(faults);
@@ -87,7 +87,7 @@ impl Sampling {
         Ok(())
     }
 
-    /// One failing seed refutes. How many fail is asked only where numbers of faults are weighed.
+    /// Whether more seeds are needed. One failing seed suffices, unless the failure rate itself is being estimated.
     fn is_open(&self, asked: &Question<'_>) -> bool {
         let (least, count) = (*asked.seeds.start(), self.count);
         let is_asked = count.runs < least || self.decision.is_none() && (least > 0 || count.failed == 0);
@@ -104,7 +104,7 @@ impl Sampling {
     }
 }
 
-/// Adds up runs in the order of their seeds, up to the one at which the test decides, from the `least`-th on.
+/// Aggregates runs in seed order, and stops once the test decides and at least `least` runs are counted.
 fn counted(runs: Vec<Ran>, mut count: Count, least: u64, test: RateTest) -> Result<Batch, Failed> {
     let mut sum = Sum::default();
     for run in runs {
@@ -123,7 +123,7 @@ fn counted(runs: Vec<Ran>, mut count: Count, least: u64, test: RateTest) -> Resu
 pub(super) struct Runner<'a> {
     /// The scenario, with the objective for the number of faults.
     pub(super) plan: &'a Scenario,
-    /// `None` for runs without faults.
+    /// Compares failing runs with control runs. `None` for runs without faults.
     pub(super) classifier: Option<&'a Classifier>,
     pub(super) stop: &'a AtomicBool,
 }
@@ -150,7 +150,7 @@ impl Runner<'_> {
     }
 }
 
-/// The faults of a seed, in order of their moments, which are whole milliseconds.
+/// Samples the faults for a seed, in time order. Times are whole milliseconds.
 fn draw(seed: u64, faults: u32, kinds: &[Vec<Aimed>], (from, to): (Time, Time)) -> Vec<(FaultSpec, Time)> {
     let draws = Draws::new(seed, 1);
     let moments = to.since(from).as_nanos() / 1_000_000 + 1;

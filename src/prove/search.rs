@@ -40,11 +40,12 @@ pub const ENUMERATED_SEED: u64 = 1;
 /// About how many fault-free seeds `--fail-fast` runs before it injects single faults.
 const FIRST_SEEDS: u64 = 32;
 
-/// Measuring vulnerable windows may add this fraction (one in so many) to the simulation events of a proof.
+/// Measuring vulnerable windows may add one part in this many to the simulation events of a proof.
 const WINDOWS_SHARE: u64 = 12;
 
-/// The order and length of a search's runs. Certificate digests depend on it, but verdicts do not. Only the newest is
-/// used: certificates with another one are from older models, whose proofs are repeated from scratch.
+/// The version of the search procedure, which sets the order and length of runs. Certificate digests depend on it, but
+/// verdicts do not. Only the newest is used: certificates with another are from older models, whose proofs are redone
+/// from scratch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Course {
     /// All fault-free seeds come first, and every refuting run continues to its end.
@@ -57,24 +58,24 @@ pub enum Course {
 }
 
 impl Course {
-    /// The course of new searches.
+    /// The version that new searches use.
     pub const NEWEST: Course = Course::Third;
 }
 
-/// How much a search works out beyond its verdict.
+/// How much analysis a search does beyond its verdict. Each level includes the previous ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Depth {
-    /// The flaws and residual risks.
+    /// Finds the flaws and residual risks.
     Flaws,
-    /// Also their vulnerable windows.
+    /// Also measures the vulnerable window of each flaw and residual risk.
     Windows,
-    /// Also a counterexample and the causes of the flaws.
+    /// Also builds a counterexample and diagnoses the causes of the flaws.
     Counterexample,
-    /// Also tested fixes.
+    /// Also tests fixes for the flaws.
     Fixes,
 }
 
-/// The state of a search.
+/// The state of a proof in progress.
 struct Search<'s, 'a, 'w> {
     plan: &'s Scenario,
     ask: &'s Ask,
@@ -109,7 +110,7 @@ pub fn prove_within(plan: &Scenario, ask: &Ask, manner: Manner, work: &mut Work<
     prove_to(plan, ask, manner, Depth::Fixes, work)
 }
 
-/// Like [`prove_within`], but works out only as much as `depth` asks for.
+/// Like [`prove_within`], but does only the analysis that `depth` asks for.
 pub(super) fn prove_to(
     plan: &Scenario,
     ask: &Ask,
@@ -201,7 +202,7 @@ pub(super) fn search(
     let witness = search.stages.iter().find_map(|stage| stage.tally.first.as_ref().map(|first| (stage.faults, first)));
     let counterexample = match witness {
         None => None,
-        // The merge of the shards produces the counterexample.
+        // A shard builds no counterexample; the merge of the shards does.
         Some(_) if manner.part.is_some() || depth < Depth::Counterexample => None,
         Some((faults, witness)) => {
             let small = !search.crew.is_late() && !manner.fail_fast;
@@ -226,7 +227,7 @@ pub(super) fn search(
     Ok(proof)
 }
 
-/// The entry for this number of faults, or `None` for no faults.
+/// The scenario and classifier for this number of faults, or `None` for zero faults.
 fn with_faults(levels: &[(Scenario, Classifier)], faults: u32) -> Option<&(Scenario, Classifier)> {
     levels.get(faults.checked_sub(1)? as usize)
 }
@@ -270,7 +271,7 @@ impl Search<'_, '_, '_> {
         Ok(())
     }
 
-    /// One fault, at each moment of the run without any.
+    /// Injects one fault at each injection point of the fault-free run.
     fn singles(&mut self) -> Result<(), Failed> {
         let (one, classifier) = &self.levels[0];
         let aimed = Aimed::in_service(&self.ask.kinds, &self.plan.spec);
@@ -292,7 +293,7 @@ impl Search<'_, '_, '_> {
         Ok(())
     }
 
-    /// Pairs of those kinds that are of the core; the core is small enough for that.
+    /// Injects pairs of faults. Only the core fault kinds are used, because they are few enough to enumerate.
     fn pairs(&mut self) -> Result<(), Failed> {
         let core = |kind: &&'static FaultEntry| kind.set == FaultSet::Core;
         let kinds: Vec<&'static FaultEntry> = self.ask.kinds.iter().copied().filter(core).collect();
@@ -306,13 +307,13 @@ impl Search<'_, '_, '_> {
         Ok(())
     }
 
-    /// The targets of each kind that has any.
+    /// The targets of each requested fault kind that has any.
     fn targets(&self) -> Vec<Vec<Aimed>> {
         let kinds = self.ask.kinds.iter().map(|kind| Aimed::in_service(&[*kind], &self.plan.spec));
         kinds.filter(|aimed| !aimed.is_empty()).collect()
     }
 
-    /// Goes on with seeds of so many faults, up to about that one.
+    /// Continues sampling seeds with this number of faults, up to about seed `until`.
     fn sample(&mut self, sampling: &mut Sampling, faults: u32, until: u64) -> Result<(), Failed> {
         let least = if self.ask.faults_per_hour.is_some() { weighing::SEEDS_LEAST } else { 0 };
         let question = Question {
@@ -358,7 +359,7 @@ impl Search<'_, '_, '_> {
         Ok(())
     }
 
-    /// The violations so far. Runs that only cross-check a shortcut do not count.
+    /// The violations so far, without those of the duplicate runs that cross-check early stopping.
     fn violations(&self) -> Violations {
         self.crew.violations(|batch| !batch.starts_with(SAMPLE_FOLLOWED))
     }
@@ -377,7 +378,7 @@ impl Search<'_, '_, '_> {
         risks
     }
 
-    /// How likely a run is to fail, where faults an hour were given and the upgrade's length is known.
+    /// The probability that an upgrade fails, if a fault rate was given and the upgrade's duration is known.
     fn weighed(&self) -> Option<Weighed> {
         let (from, to) = self.during?;
         let rate = self.ask.faults_per_hour?;
@@ -438,7 +439,7 @@ impl Search<'_, '_, '_> {
         }
     }
 
-    /// What is missing for an answer.
+    /// The reasons why the search is incomplete, one per line.
     fn undecided(&self) -> Vec<String> {
         let mut missing: Vec<String> =
             self.unplaced.iter().map(|why| format!("no fault was injected: {why}")).collect();
@@ -488,7 +489,7 @@ fn scope(plan: &Scenario, ask: &Ask, manner: Manner) -> Scope {
     }
 }
 
-/// What to do about faults of the plan's own that strike nobody: that it holds says nothing of those.
+/// A hint for each fault in the scenario that was never injected, because a passing verdict does not cover it.
 fn never_struck(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, Failed> {
     let run = || sim::run(plan, ENUMERATED_SEED, Watch { stop: Some(stop), ..Watch::default() });
     let told = |fault: &String| {
@@ -500,7 +501,7 @@ fn never_struck(plan: &Scenario, stop: &AtomicBool) -> Result<Vec<String>, Faile
     Ok(caught(ENUMERATED_SEED, Vec::new, run)?.outcome.never_struck.iter().map(told).collect())
 }
 
-/// Kinds that were asked for and that nothing in this cluster can be hit by.
+/// The requested fault kinds that have no target in this cluster.
 fn without_target(plan: &Scenario, ask: &Ask) -> Vec<&'static str> {
     let without = ask.kinds.iter().filter(|kind| Aimed::in_service(&[**kind], &plan.spec).is_empty());
     without.map(|kind| kind.entry.name).collect()
@@ -514,7 +515,7 @@ pub(super) fn plural(n: u32, thing: &str) -> String {
     }
 }
 
-/// What a plan is held to, in words.
+/// Describes each condition of a scenario's objective.
 fn says(plan: &Scenario, by_control_runs: bool) -> Vec<String> {
     let objective = &plan.objective;
     let mut says = Vec::new();
@@ -528,7 +529,7 @@ fn says(plan: &Scenario, by_control_runs: bool) -> Vec<String> {
                 .to_owned(),
         );
     } else if let Some(most) = objective.max_exposed.filter(|_| asks(laws::NO_EXPOSURE)) {
-        // To the millisecond, up: it is a sum of terms, and nobody reads its nanoseconds.
+        // Round up to a millisecond for readability.
         let most = crate::base::Span::millis(most.as_nanos().div_ceil(1_000_000));
         says.push(format!("at risk of dropping requests for at most {most}"));
     }
@@ -555,7 +556,7 @@ fn says(plan: &Scenario, by_control_runs: bool) -> Vec<String> {
     says
 }
 
-/// The answer in a sentence.
+/// Summarizes the result of a proof in one sentence.
 fn finding(
     verdict: Verdict,
     ask: &Ask,

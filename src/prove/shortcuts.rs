@@ -1,5 +1,5 @@
-//! What a proof's sample of single faults says of its shortcuts. Each of the sample is run twice: to the end, and until
-//! the fault is over.
+//! Cross-checks a proof's two shortcuts, equivalence classes and early stopping. A sample of single faults is run
+//! twice: to the end of the upgrade, and only until the cluster has recovered.
 
 use std::collections::BTreeSet;
 
@@ -7,27 +7,27 @@ use serde::{Serialize, Serializer};
 
 use super::tally::Tally;
 
-/// How the names of batches begin: of faults that stand for their classes, and of the sample, both ways.
+/// Batch name prefixes: for class representatives, and for the cross-check sample run to the end and stopped early.
 pub(super) const STANDING: &str = "singles/";
 pub(super) const SAMPLE_WHOLE: &str = "singles-alike/";
 pub(super) const SAMPLE_FOLLOWED: &str = "singles-followed/";
 
-/// What the sample came to.
+/// The result of cross-checking equivalence classes and early stopping on a sample of single faults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Shortcuts {
-    /// Placements that were run both ways.
+    /// The number of fault injections that were run both to the end and with early stopping.
     pub both_ways: u64,
-    /// Those of them that refute the plan when they are run to the end.
+    /// The number of sampled injections that refute the plan when run to the end.
     pub refuted_to_the_end: u64,
-    /// And when they are followed until the fault is over.
+    /// The number of sampled injections that refute the plan when stopped after recovery.
     pub refuted_until_over: u64,
-    /// Kinds of faults with which the sample refutes the plan, and no run that stands for a class does.
+    /// The fault kinds that refute the plan in the sample, but in no run of a class representative.
     pub missed_kinds: Vec<String>,
 }
 
 impl Shortcuts {
-    /// Of the batches of a proof.
+    /// Computes the cross-check from the batches of a proof.
     pub fn of(batches: &[(String, Tally)]) -> Shortcuts {
         let refuting = |sort: &str| -> BTreeSet<&String> {
             let kinds = batches.iter().filter(|(name, _)| name.starts_with(sort)).flat_map(|(_, tally)| &tally.by_kind);
@@ -46,7 +46,7 @@ impl Shortcuts {
     }
 }
 
-/// Writes what a proof's JSON has of its batches; a certificate has them whole.
+/// Serializes only the cross-check summary of the batches. A proof certificate stores them in full.
 pub(super) fn written<S: Serializer>(batches: &[(String, Tally)], to: S) -> Result<S::Ok, S::Error> {
     Shortcuts::of(batches).serialize(to)
 }

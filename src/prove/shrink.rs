@@ -1,8 +1,8 @@
-//! Makes a failing run smaller while it fails in the same way: fewer faults, simpler faults, a smaller cluster and
-//! load, rounder times.
+//! Minimizes a failing run: fewer and simpler faults, a smaller cluster, less load and rounder times.
 //!
-//! A smaller run counts only if it is the same problem: it breaks the same law by the same causes, and more so than its
-//! faults do in its own cluster on an ordinary day; and without them it holds, as the plan that was asked about does.
+//! A smaller run is accepted only if it shows the same problem. It must violate the same invariant through the same
+//! causes, and do more harm than its faults do without an upgrade. If the original holds without the faults, so must
+//! the smaller run.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -21,14 +21,14 @@ use crate::sim::{self, Finished, Outcome, Watch};
 /// Separates the new value from the old one in the description of a shrinking step.
 const INSTEAD_OF: &str = " instead of ";
 
-/// Runs that shrinking may take.
+/// The most runs that minimization may take.
 const TRIES: u64 = 600;
-/// Events that they may have together: some seconds' work, however large the cluster.
+/// The most simulation events over all minimization runs. This is a few seconds of work, whatever the cluster's size.
 const EVENTS: u64 = 8_000_000;
-/// Of more apps than this, many are left out at a time.
+/// Above this number of workloads, minimization removes them in chunks rather than one by one.
 const FEW_APPS: usize = 8;
 
-/// Kinds from the simplest to the hardest: one process, one pod, one machine, many.
+/// Fault kinds from the smallest blast radius to the largest: a process, a pod, a node, a zone.
 const SIMPLER: [&str; 12] = [
     "etcd-member-stop",
     "api-server-crash",
@@ -44,34 +44,35 @@ const SIMPLER: [&str; 12] = [
     "zone-outage",
 ];
 
-/// A failing run that becomes smaller.
+/// The state of minimizing a failing run.
 pub(super) struct Shrink<'s> {
     name: String,
     table: Table,
-    /// What the program adds to the catalogues, which no table says.
+    /// The custom invariants, strategies and fault kinds, which are not in the TOML table.
     program: Own,
     seed: u64,
     law: String,
-    /// Faults of the scenario itself, which stand before those of the search and are left alone.
+    /// The number of faults in the original scenario. They precede the proof's faults and are never changed.
     own: usize,
     tries: u64,
     events: u64,
     done: Vec<String>,
-    /// How many of these were joined with an earlier one.
+    /// The number of steps in `done` that were merged into an earlier step.
     joined: usize,
-    /// How most requests of the run that was found are lost, if any are.
+    /// The most common cause of lost requests in the original failing run, if it lost any.
     mechanism: Option<String>,
-    /// The first and the last link of the chain of causes of that run, without names and times.
+    /// The first and last line of the original run's causal chain, without names and times.
     ends: Option<[String; 2]>,
-    /// What its faults cost on ordinary days; what it is held to without them, and whether it keeps to that.
+    /// Compares runs with control runs. `calm` is the fault-free objective, and `holds` is whether the original meets
+    /// it.
     classifier: Option<&'s Classifier>,
     calm: Value,
     holds: bool,
-    /// Once it is true, the work stops.
+    /// The cancellation flag.
     stop: &'s AtomicBool,
 }
 
-/// How most requests of a run are lost.
+/// The cause of most of the lost requests in a run.
 fn mechanism(outcome: &Outcome) -> Option<String> {
     let mut most: Option<(&String, u64)> = None;
     for (cause, lost) in &outcome.requests.by_cause {
@@ -82,8 +83,8 @@ fn mechanism(outcome: &Outcome) -> Option<String> {
     most.map(|(cause, _)| cause.clone())
 }
 
-/// The first and the last link of a chain, without names and times, which have a digit in them, and without the kind of a
-/// fault, which stands after a colon: a simpler one may do the same.
+/// The first and last line of a causal chain, normalized for comparison. Drops words with digits (names and times) and
+/// the fault kind after a colon, because a simpler fault may have the same effect.
 fn ends(chain: &[String]) -> Option<[String; 2]> {
     let plain = |line: &String| {
         let told = line.split(':').next().unwrap_or_default();
@@ -121,7 +122,7 @@ impl<'s> Shrink<'s> {
         }
     }
 
-    /// What a table says, with what the program adds to the catalogues.
+    /// Parses a table as a scenario, with the custom extensions.
     pub(super) fn plan(&self, table: &Table) -> Result<Scenario, Refused> {
         scenario::from_table(&self.name, table.clone(), &self.program)
     }
@@ -142,7 +143,7 @@ impl<'s> Shrink<'s> {
         self.tries
     }
 
-    /// How many faults of the search are left.
+    /// The number of faults that the proof injected and that are still present.
     pub(super) fn faults(&self) -> usize {
         edit::below(&self.table, &keys(&["fault"])).len() - self.own
     }
@@ -151,26 +152,26 @@ impl<'s> Shrink<'s> {
         self.tries >= TRIES || self.events >= EVENTS
     }
 
-    /// Takes note of the run that was found, with its history; its chain of causes, or nothing where it does not fail as it
-    /// stands.
+    /// Records the original failing run, which must have a trace. Returns its causal chain, or `None` if it does not
+    /// violate the invariant.
     pub(super) fn as_found(&mut self, found: &Finished) -> Option<Vec<String>> {
         (self.tries, self.events) = (1, found.outcome.events);
         (self.mechanism, self.ends) = (mechanism(&found.outcome), ends(&self.chain(found)));
         self.breach(&found.outcome).map(|reason| explain::reason(found, reason))
     }
 
-    /// The chain of causes that led to the breach.
+    /// The causal chain that led to the violation.
     fn chain(&self, finished: &Finished) -> Vec<String> {
         let told = |reason| explain::lines(&explain::beginning(finished, reason));
         self.breach(&finished.outcome).map(told).unwrap_or_default()
     }
 
-    /// How an outcome breaks the law, if it does.
+    /// The violation of the invariant being minimized, if the outcome has one.
     fn breach<'o>(&self, outcome: &'o Outcome) -> Option<&'o Reason> {
         outcome.reasons.iter().find(|reason| outcome.verdict == Verdict::Refuted && reason.law == self.law)
     }
 
-    /// Whether that chain begins and ends as the one that was found.
+    /// Whether the candidate's causal chain starts and ends like that of the original run.
     fn has_same_causes(&mut self, table: &Table) -> Result<bool, Failed> {
         let Ok(plan) = self.plan(table) else { return Ok(false) };
         let watch = Watch { trace: true, stop: Some(self.stop), ..Watch::default() };
@@ -179,7 +180,7 @@ impl<'s> Shrink<'s> {
         Ok(ends(&self.chain(&finished)) == self.ends)
     }
 
-    /// Whether the plan meets what is asked of it when none of the search's faults strikes.
+    /// Whether the candidate meets the fault-free objective once the proof's faults are removed.
     fn holds_without_faults(&mut self, table: &Table) -> Result<bool, Failed> {
         let mut calm = table.clone();
         for fault in edit::below(table, &keys(&["fault"])).iter().skip(self.own).rev() {
@@ -204,15 +205,15 @@ impl<'s> Shrink<'s> {
         Ok(self.breaks(&outcome))
     }
 
-    /// Whether an outcome loses requests as the run that was found does; of laws that are not about requests, always.
+    /// Whether the main loss cause equals that of the original run. Always true for invariants that are not about
+    /// requests.
     fn loses_alike(&self, outcome: &Outcome) -> bool {
         !matches!(self.law.as_str(), laws::NO_LOSS | laws::NO_EXPOSURE)
             || self.mechanism.is_none()
             || mechanism(outcome) == self.mechanism
     }
 
-    /// The outcome of a run, if it has one: what is tried may be no scenario, or have no healthy cluster, or show a defect
-    /// of ours, and then it is no smaller run of the same kind.
+    /// Simulates a candidate. Returns `None` if it is invalid, never becomes healthy or hits a simulator error.
     fn outcome(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(Failed::Stopped);
@@ -234,13 +235,13 @@ impl<'s> Shrink<'s> {
         self.breach(outcome).is_some()
     }
 
-    /// The outcome, if this run breaks the law, and by the same mechanism.
+    /// The candidate's outcome, if it violates the same invariant with the same main loss cause.
     fn fails(&mut self, table: &Table) -> Result<Option<Outcome>, Failed> {
         let outcome = self.outcome(table)?;
         Ok(outcome.filter(|outcome| self.breaks(outcome) && self.loses_alike(outcome)))
     }
 
-    /// Whether the law is kept when any one of the search's faults is left out: not broken by any mechanism.
+    /// Whether every injected fault is necessary: without any one of them, the invariant holds.
     fn needs_its_faults(&mut self, table: &Table) -> Result<bool, Failed> {
         let faults = edit::below(table, &keys(&["fault"]));
         for fault in &faults[self.own.min(faults.len())..] {
@@ -254,7 +255,7 @@ impl<'s> Shrink<'s> {
         Ok(true)
     }
 
-    /// Takes a smaller run if it fails in the same way.
+    /// Adopts the candidate if it fails in the same way, and returns whether it did.
     fn take(&mut self, table: Table, what: String) -> Result<bool, Failed> {
         if self.is_spent() {
             return Ok(false);
@@ -272,7 +273,8 @@ impl<'s> Shrink<'s> {
         Ok(true)
     }
 
-    /// A value that was made smaller more than once is told once, beside what it was at first.
+    /// Merges the last step into an earlier one for the same key, so that only the original and final values are
+    /// reported.
     fn join_last(&mut self, key: &str) {
         let Some((last, before)) = self.done.split_last() else { return };
         let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };
@@ -283,7 +285,7 @@ impl<'s> Shrink<'s> {
         self.joined += 1;
     }
 
-    /// Everything, until nothing becomes smaller.
+    /// Applies all minimization passes until none makes progress or the budget is spent.
     pub(super) fn all(&mut self) -> Result<(), Failed> {
         if self.is_spent() {
             return Ok(());
@@ -308,7 +310,7 @@ impl<'s> Shrink<'s> {
         while self.faults() > 0 && index < self.own + self.faults() {
             let mut table = self.table.clone();
             edit::remove(&mut table, &[keys(&["fault"]), vec![Step::Index(index)]].concat());
-            // Here a fault may be what it takes or not; that is the question.
+            // `take` would require every remaining fault to be necessary, which this pass has yet to establish.
             if let Some(outcome) = self.fails(&table)?
                 && (self.faults() > 1 || !self.holds)
                 && self.is_beyond_ordinary(&table, &outcome)?
@@ -322,7 +324,7 @@ impl<'s> Shrink<'s> {
         Ok(())
     }
 
-    /// The faults of the search.
+    /// The table paths of the faults that the proof injected.
     fn places(&self) -> Vec<Vec<Step>> {
         edit::below(&self.table, &keys(&["fault"])).split_off(self.own)
     }
@@ -330,7 +332,7 @@ impl<'s> Shrink<'s> {
     fn simpler_faults(&mut self) -> Result<(), Failed> {
         for fault in self.places() {
             let Some(kind) = self.text_at(&fault, "kind") else { continue };
-            // Nobody has said what is simpler than a program's own kind.
+            // Custom fault kinds have no known simpler kind.
             if !CATALOG.iter().any(|known| known.entry.name == kind) {
                 continue;
             }
@@ -346,7 +348,7 @@ impl<'s> Shrink<'s> {
         Ok(())
     }
 
-    /// Leaves out half of the apps at a time, then a quarter, and so on, while they are many.
+    /// While there are many workloads, tries to remove half of them at a time, then a quarter, and so on.
     fn far_fewer_apps(&mut self) -> Result<(), Failed> {
         let apps = |table: &Table| edit::below(table, &keys(&["app"]));
         let (all, told) = (apps(&self.table).len(), self.done.len());
@@ -372,7 +374,8 @@ impl<'s> Shrink<'s> {
         for path in edit::below(&self.table, &keys(&["node_pool"])).into_iter().rev() {
             self.without(&path)?;
         }
-        // Without a fault, sizes are the plan itself: of one replica, say, everybody knows that it is one too few.
+        // Without an injected fault, keep the sizes: shrinking to one replica, for example, would fail for a trivial
+        // reason.
         if self.faults() == 0 {
             return Ok(());
         }
@@ -382,7 +385,7 @@ impl<'s> Shrink<'s> {
         for app in edit::below(&self.table, &keys(&["app"])) {
             self.fewer(&[app, keys(&["replicas"])].concat())?;
         }
-        // A law about voters is about how many there are.
+        // A quorum violation depends on the number of etcd members, so keep it.
         if self.law != laws::ETCD_QUORUM {
             self.fewer(&keys(&["cluster", "control_plane", "replicas"]))?;
         }
@@ -410,7 +413,7 @@ impl<'s> Shrink<'s> {
         Ok(())
     }
 
-    /// A smaller count at this path: 1, 2, 3, half.
+    /// Tries to lower the count at this path to 1, 2, 3 or half its value.
     fn fewer(&mut self, path: &[Step]) -> Result<(), Failed> {
         let mut table = self.table.clone();
         let Some(Value { kind: ValueKind::Integer(now), .. }) = edit::at(&mut table, path) else { return Ok(()) };
@@ -441,7 +444,7 @@ impl<'s> Shrink<'s> {
         }
     }
 
-    /// Moments of faults in whole minutes, or tens of seconds, or seconds.
+    /// Tries to round each fault's time to whole minutes, tens of seconds, seconds or tenths of a second.
     fn rounder_times(&mut self) -> Result<(), Failed> {
         const UNITS: [u64; 4] = [60_000, 10_000, 1_000, 100];
         for fault in self.places() {
@@ -471,7 +474,7 @@ impl<'s> Shrink<'s> {
 mod tests {
     use super::*;
 
-    /// An app without a preStop hook, which refuses requests when it is drained, and a worker that loses its power.
+    /// A workload without a preStop hook, which refuses requests when drained, and a worker that loses power.
     const EXPOSED: &str = r#"schema = 1
 name = "exposed"
 [cluster]

@@ -1,5 +1,5 @@
-//! One fault, enumerated: every kind, every target, every moment that matters. Runs branch off the fault-free run; of alike
-//! ones the first is run, unless every one is asked for.
+//! Enumerates single faults over every kind, target and injection point. Runs are forked from the fault-free run.
+//! Unless all are requested, only representatives of each equivalence class are run.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,40 +21,40 @@ use crate::sim::{Calm, InternalError, Simulation, Watch};
 
 pub use super::forks::WHOLE;
 
-/// Placements in a batch, at least; a moment's placements stay together. The first batches are smaller: an early refutation
-/// is not to wait for the rest.
+/// The minimum injections per batch; those of one injection point stay together. The first batches are smaller, so that
+/// an early refutation is reported quickly.
 const BATCH: usize = 1024;
 const FIRST_BATCH: usize = 32;
 
-/// What was enumerated.
+/// The result of enumerating single faults.
 #[derive(Clone, Debug)]
 pub struct Singles {
-    /// Moments.
+    /// The number of injection points.
     pub instants: u64,
-    /// Kinds and targets.
+    /// The number of combinations of fault kind and target.
     pub aimed: u64,
-    /// Each n-th moment was taken.
+    /// The stride: only every n-th injection point was used.
     pub every: u64,
-    /// What was found.
+    /// The totals of the runs.
     pub tally: Tally,
-    /// What was left out; nothing where every placement is run to the end.
+    /// The injections that were skipped as equivalent. `None` if every one was run to the end.
     pub alike: Option<Alike>,
-    /// Whether the time that was given sufficed.
+    /// Whether the enumeration finished, rather than stopping at the time budget or through `--fail-fast`.
     pub complete: bool,
 }
 
-/// What was left out, and what a sample of all came to.
+/// The number of injections skipped as equivalent, and the result of the cross-check sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Alike {
-    /// Placements that alike ones stood for.
+    /// The number of injections that were skipped because an equivalent one was run.
     pub left_out: u64,
-    /// So many, drawn evenly of all, were run to the end.
+    /// The number of uniformly sampled injections that were run to the end of the upgrade.
     pub checked: u64,
-    /// And so many of those refute the plan.
+    /// The number of sampled injections that refute the plan.
     pub refuted: u64,
 }
 
-/// Enumerates.
+/// Enumerates single faults, and returns a partial result if the time budget runs out.
 pub(super) fn singles(ground: &Ground<'_>, manner: Manner, crew: &mut Crew<'_, '_>) -> Result<Singles, Failed> {
     let (mut sum, mut alike) = (Sum::default(), Alike::default());
     let complete = in_time(enumerate(ground, manner, (&mut sum, &mut alike), crew))?.unwrap_or(false);
@@ -68,7 +68,7 @@ pub(super) fn singles(ground: &Ground<'_>, manner: Manner, crew: &mut Crew<'_, '
     })
 }
 
-/// Batch after batch; whether it came to the last.
+/// Runs the batches of single faults in order, and returns whether all of them were run.
 fn enumerate(
     ground: &Ground<'_>,
     manner: Manner,
@@ -145,8 +145,8 @@ fn run_all(
     added(branches.iter().map(|(fork, placed)| ran[places[&fork.key(placed)]].clone()))
 }
 
-/// What is kept of a branch that has these faults. It is followed until they are over where it is known how the plan goes
-/// without any.
+/// Simulates and classifies a forked run with these faults. If `calm` is given, the run may stop early once it has
+/// recovered.
 pub(super) fn seen(
     branch: impl Fn() -> Simulation,
     faults: &[(&FaultSpec, Time)],

@@ -1,4 +1,4 @@
-//! What runs found together: integers, added up in the order of the runs.
+//! Totals over many runs. All figures are integers and are aggregated in run order, so the result is reproducible.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -19,77 +19,77 @@ use crate::world::spec::Spec;
 /// The keys of a `[[fault]]`, each with its value as TOML.
 pub type FaultKeys = Vec<(String, String)>;
 
-/// What runs found together.
+/// The totals over a set of runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Tally {
-    /// Runs.
+    /// The number of runs.
     pub runs: u64,
-    /// Runs that refute the plan.
+    /// The number of runs that refute the plan.
     pub refuted: u64,
-    /// Runs that a limit ended before an answer.
+    /// The number of runs that reached a simulation limit without a verdict.
     pub undecided: u64,
-    /// Runs that were followed until their fault was over, and not to the end of the plan.
+    /// The number of runs that were stopped early, once the cluster had recovered from the fault.
     #[serde(default, skip_serializing_if = "is_none")]
     pub followed: u64,
-    /// Events of all runs.
+    /// The total number of simulation events.
     pub events: u64,
-    /// Runs and refuting runs, by kinds of their faults.
+    /// The numbers of runs and refuting runs, by fault kinds.
     pub by_kind: BTreeMap<String, Counts>,
-    /// Refuting runs, by the first law that they broke.
+    /// The number of refuting runs, by the first invariant that they violated.
     pub by_law: BTreeMap<String, u64>,
-    /// What faults of these kinds cost on an ordinary day, and with the upgrade, where that was asked.
+    /// The time at risk without and with the upgrade, for the fault kinds that needed control runs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub ordinary: BTreeMap<String, Ordinary>,
-    /// Longest exposure of a run, nanoseconds.
+    /// The longest time at risk of dropping requests in any run, in nanoseconds.
     pub exposed_max: u64,
-    /// Most requests lost in a run.
+    /// The most requests lost in any run.
     pub lost_max: u64,
-    /// Smallest margin of etcd's quorum; `None` where it cannot be observed.
+    /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin_min: Option<i64>,
-    /// The run that refutes the plan most clearly: by the most telling law, and where that is exposure, by the most of it
-    /// beyond an ordinary day; of equal ones the first.
+    /// The clearest refuting run: by catalog order of the violated invariant, then by the most time at risk beyond its
+    /// control runs, then the earliest.
     pub first: Option<Witness>,
-    /// What each run came to.
+    /// Histograms of the runs' lost requests and durations.
     #[serde(default)]
     pub sweep: Sweep,
     /// Hash of the runs' digests in their order, 32 hexadecimal digits.
     pub digest: String,
 }
 
-/// Runs, and those among them that refute the plan.
+/// A count of runs, and of those that refute the plan.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// All.
+    /// The number of runs.
     pub runs: u64,
-    /// Refuting.
+    /// The number of runs that refute the plan.
     pub refuted: u64,
 }
 
 /// A run that refutes the plan.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Witness {
-    /// Its seed.
+    /// The seed of the run.
     pub seed: u64,
-    /// Its faults, as `[[fault]]` has them.
+    /// The injected faults, as the keys of `[[fault]]` tables.
     pub faults: Vec<FaultKeys>,
-    /// The first law that it broke.
+    /// The first invariant that the run violated.
     pub law: String,
-    /// When, nanoseconds: a whole number, so that it comes back from a file as it was.
+    /// The time of the violation in nanoseconds. An integer, so that it survives a file unchanged.
     pub at_ns: u64,
-    /// The violation, for people. Verification ignores this text.
+    /// A human-readable description of the violation. Verification ignores this text.
     pub message: String,
     /// The run's digest.
     pub digest: String,
-    /// Its exposure, nanoseconds.
+    /// The run's time at risk of dropping requests, in nanoseconds.
     #[serde(default)]
     pub exposed_ns: u64,
-    /// What its faults cost on an ordinary day, where that was asked.
+    /// The harm that the same faults do without an upgrade, if it was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ordinary: Option<Cost>,
 }
 
 impl Witness {
-    /// How clearly it refutes the plan: less is clearer.
+    /// The sort key that puts the clearest refutation first.
     fn place(&self) -> (usize, std::cmp::Reverse<u64>) {
         let law = laws::CATALOG.iter().position(|law| law.name() == self.law).unwrap_or(usize::MAX);
         let ordinary = self.ordinary.as_ref().map_or(0, |cost| cost.exposed);
@@ -119,7 +119,7 @@ impl Tally {
     }
 }
 
-/// What is kept of one run until it is added.
+/// The summary of one run, as added to a `Tally`.
 #[derive(Clone, Debug)]
 pub struct Seen {
     verdict: Verdict,
@@ -128,7 +128,7 @@ pub struct Seen {
     lost: u64,
     margin: Option<i64>,
     digest: String,
-    /// Kinds, joined by a plus sign; empty without a fault.
+    /// The injected fault kinds, joined by a plus sign. Empty without faults.
     kinds: String,
     witness: Option<Witness>,
     ordinary: Option<Ordinary>,
@@ -138,7 +138,7 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// Of an outcome with these faults.
+    /// Summarizes the outcome of a run with these faults.
     pub fn of(outcome: &Outcome, faults: &[&FaultSpec], spec: &Spec) -> Seen {
         let reason = outcome.reasons.first().filter(|_| outcome.verdict == Verdict::Refuted);
         let witness = reason.map(|reason| Witness {
@@ -167,7 +167,7 @@ impl Seen {
         }
     }
 
-    /// Of an outcome with these faults, each at its moment, but for what they do on an ordinary day, too.
+    /// Summarizes a run with these faults, excusing the harm that they also do without an upgrade.
     pub(super) fn beyond(
         mut outcome: Outcome,
         faults: &[(&FaultSpec, Time)],
@@ -186,7 +186,7 @@ impl Seen {
         Ok(seen)
     }
 
-    /// It went until its fault was over: how long its upgrade would have taken is not known.
+    /// Marks the run as stopped early after recovery, which leaves the duration of its upgrade unknown.
     pub(super) fn until_over(self) -> Seen {
         Seen { followed: true, point: self.point.without_end(), ..self }
     }
@@ -196,7 +196,7 @@ impl Seen {
         self.violations.iter().any(|violation| violation.key == *key)
     }
 
-    /// Whether it refutes the plan.
+    /// Whether the run refutes the plan.
     pub fn refutes(&self) -> bool {
         self.verdict == Verdict::Refuted
     }
@@ -209,7 +209,7 @@ pub(super) struct Batch {
     pub(super) violations: Violations,
 }
 
-/// Tallies of runs, added one after another.
+/// Accumulates runs and tallies, in order, into one `Tally`.
 #[derive(Debug, Default)]
 pub struct Sum {
     tally: Tally,
@@ -218,7 +218,7 @@ pub struct Sum {
 }
 
 impl Sum {
-    /// One run more.
+    /// Adds one run.
     pub fn add(&mut self, seen: Seen) {
         let tally = &mut self.tally;
         tally.runs += 1;
@@ -246,10 +246,10 @@ impl Sum {
         self.digest.update(seen.digest.as_bytes());
     }
 
-    /// Runs that were added up elsewhere.
+    /// Adds the totals of another set of runs.
     pub fn add_tally(&mut self, other: &Tally) {
         let tally = &mut self.tally;
-        // They may come from a file that somebody has changed.
+        // Saturate, because the counts may come from an edited file.
         tally.runs = tally.runs.saturating_add(other.runs);
         tally.events = tally.events.saturating_add(other.events);
         tally.followed = tally.followed.saturating_add(other.followed);
@@ -277,7 +277,7 @@ impl Sum {
         self.digest.update(other.digest.as_bytes());
     }
 
-    /// So far.
+    /// The totals so far, without the digest.
     pub const fn so_far(&self) -> &Tally {
         &self.tally
     }
@@ -287,7 +287,7 @@ impl Sum {
         Batch { violations: std::mem::take(&mut self.violations), tally: self.finish() }
     }
 
-    /// All together.
+    /// Computes the digest and returns the totals.
     pub fn finish(mut self) -> Tally {
         self.tally.digest = self.digest.finalize().to_hex()[..32].to_owned();
         self.tally

@@ -17,7 +17,7 @@ use crate::world::spec::Spec;
 /// control run, by up to a node lease renewal plus a node monitor period. Consecutive offsets are tried on different
 /// targets.
 const SHIFTS: [i64; 7] = [0, 0, -3, -6, -10, -15, 3];
-/// Added to a failover, because the control run samples its own cache sync time. An estimate.
+/// Added to a replayed leader failover, because the control run samples its own cache sync time. An estimate.
 const MARGIN: Span = Span::secs(2);
 /// Added to a reconnection: a kubelet repeats a failed pod status update only at its next sync. Source: kubernetes
 /// `pkg/kubelet/status/status_manager.go`, syncPeriod.
@@ -31,7 +31,7 @@ pub(super) fn overlapping(impact: &Impact, injected: Time) -> Vec<Handover> {
     impact.handovers.iter().filter(overlaps).copied().collect()
 }
 
-/// Handovers, shifted in time.
+/// Leader failovers and API reconnections to replay in a control run, shifted in time.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Replay<'h> {
     handovers: &'h [Handover],
@@ -78,7 +78,7 @@ impl<'h> Replay<'h> {
             on_every_replica(stop, &|master| Disturbance::StopProcess { master, process, signal: Signal::Kill });
             on_every_replica(restart, &|master| Disturbance::StartProcess { master, process });
         }
-        // It is chance which clients use the affected API server, so the control run delays the writes of all of them.
+        // Which clients use the affected API server is random, so the control run delays the writes of all of them.
         let delay = |master, wait| Disturbance::Api(ApiDisturbance::Overload { master, wait });
         let stalls: Vec<_> = periods(HandoverKind::ApiReconnection).map(|handover| stall(handover, spec)).collect();
         for at in stalls.iter().flat_map(|(from, to)| [*from, *to]) {

@@ -11,7 +11,7 @@ use crate::observe::laws;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Class {
-    /// Something that the plan could avoid.
+    /// Harm that a different upgrade plan could avoid.
     Flaw,
     /// A leader failover or an API reconnection. A residual risk.
     Unavoidable,
@@ -44,9 +44,9 @@ pub(crate) struct Example {
     pub(super) workload: Option<String>,
     /// The value of `measure`. For `etcd-quorum`, the time without quorum.
     pub(super) observed_ns: u64,
-    /// The same figure without an upgrade, if it was compared.
+    /// The value of `measure` without an upgrade, if it was compared.
     pub(super) control_ns: Option<u64>,
-    /// The same figure with only the unavoidable events, if there were any.
+    /// The value of `measure` with only the upgrade's unavoidable events, if there were any.
     pub(super) replayed_ns: Option<u64>,
     /// Whether a leader failover overlapped the harm.
     pub(super) failover: bool,
@@ -61,12 +61,12 @@ impl Example {
         self.observed_ns.saturating_sub(self.control_ns.unwrap_or(0))
     }
 
-    /// Greater is worse.
+    /// The sort key for severity. Greater is worse.
     pub(super) fn rank(&self) -> (Measure, u64) {
         (self.measure, self.extra_ns())
     }
 
-    /// The harm and that of the control runs, as a clause.
+    /// Describes the harm and that of the control runs, as a clause.
     pub(super) fn harm(&self) -> String {
         let subject = self.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
         let (observed, lost) = (seconds(self.observed_ns), self.lost);
@@ -97,7 +97,7 @@ fn seconds(nanos: u64) -> String {
     }
 }
 
-/// The runs that differ only in seed, target and time.
+/// Groups the violations of runs that differ only in seed, target and injection time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Key {
     pub(super) class: Class,
@@ -144,7 +144,7 @@ pub(super) struct Group {
     pub(super) runs: u64,
     /// The first and last injection time.
     pub(super) between_ns: [u64; 2],
-    /// Of equally bad runs, the first.
+    /// The worst run, or the first of several equally bad ones.
     pub(super) worst: Example,
 }
 
@@ -165,9 +165,9 @@ pub struct Violations {
     pub(super) flawed: u64,
     /// The number of runs with a residual risk and no flaw.
     pub(super) residual: u64,
-    /// Ordered by key.
+    /// The violations grouped by mechanism and fault kinds, sorted by key.
     pub(super) groups: Vec<Group>,
-    /// Ordered by kind and second.
+    /// The points of the risk plot, sorted by fault kind and second.
     pub(super) marks: Vec<Mark>,
 }
 

@@ -1,8 +1,9 @@
-//! How likely a run of the plan is to fail where faults come at random: the numbers of faults, each weighed by its
+//! Estimates the probability that an upgrade fails under random faults, by weighting each number of faults by its
 //! probability.
 //!
-//! Faults come independently, so many an hour of the upgrade: how many is a Poisson count. A run with `k` of them fails
-//! as often as the seeds with `k` faults did, at most; more faults than were looked at are taken to fail always.
+//! Faults arrive independently at a given hourly rate, so their number is Poisson distributed. The failure rate with
+//! `k` faults comes from the seeds sampled with `k` faults. The upper limit assumes that untested numbers of faults
+//! always fail.
 
 use serde::Serialize;
 
@@ -10,38 +11,38 @@ use super::report::Stage;
 use crate::base::Span;
 use crate::statistics::sequential::{Count, confidence_sequence};
 
-/// Fewest seeds for each number of faults, where they are weighed: a test against a bound stops after a handful where
-/// many runs fail, and says little of how many do.
+/// The fewest seeds for each number of faults when estimating a failure probability. If many runs fail, the sequential
+/// test would stop after a handful, which says little about the rate.
 pub const SEEDS_LEAST: u64 = 1_000;
 
-/// One number of faults.
+/// The probability of one number of faults, and the failure rate with that many.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Part {
-    /// The number.
+    /// The number of faults.
     pub faults: u32,
-    /// The probability that a run of the plan meets so many.
+    /// The probability that exactly this many faults occur during an upgrade.
     pub chance: f64,
-    /// The probability that a run with so many fails: at least, at most.
+    /// The lower and upper limit of the probability that an upgrade with this many faults fails.
     pub fails: [f64; 2],
 }
 
-/// How likely a run of the plan is to fail.
+/// The probability that an upgrade fails under random faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Weighed {
-    /// Faults an hour of the upgrade.
+    /// The expected number of faults per hour.
     pub faults_per_hour: f64,
-    /// How long the upgrade takes without a fault, hours.
+    /// The duration of the fault-free upgrade, in hours.
     pub hours: f64,
-    /// By number of faults.
+    /// The contribution of each number of faults.
     pub parts: Vec<Part>,
-    /// The probability of more faults than that.
+    /// The probability of more faults than were tested.
     pub more: f64,
-    /// The probability that a run fails, at least and at most, with the confidence that was asked for.
+    /// The confidence interval of the probability that an upgrade fails.
     pub fails: [f64; 2],
 }
 
-/// Weighs the numbers of faults up to `faults` by what the stages found. Each statement has its part of the risk, so that
-/// all of them hold together.
+/// Combines the failure rates for up to `faults` faults into one probability. The error probability is split evenly
+/// among the intervals, so that all hold simultaneously.
 pub(super) fn weighed(
     stages: &[Stage],
     faults: u32,
@@ -67,7 +68,7 @@ pub(super) fn weighed(
     Weighed { faults_per_hour, hours, parts, more, fails }
 }
 
-/// The probability of a Poisson count.
+/// The probability that a Poisson variable with this mean equals `count`.
 pub(super) fn poisson(mean: f64, count: u32) -> f64 {
     (1..=count).fold(libm::exp(-mean), |chance, k| chance * mean / f64::from(k))
 }

@@ -17,11 +17,11 @@ use crate::base::{Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{Target, Trigger};
 
-/// The start of the names of this stage's batches.
+/// The prefix of the names of the batches that measure vulnerable windows.
 pub(super) const BATCHES: &str = "windows/";
 /// Runs in a batch.
 const BATCH: u64 = 256;
-/// The fewest runs for each stratum, whatever the budget.
+/// The fewest runs for each fault kind and target class, whatever the budget.
 const RUNS_MIN: u64 = 24;
 /// The most flaws and residual risks whose window is searched for because no sampled run has hit it.
 const SEARCHES_MAX: usize = 12;
@@ -30,7 +30,7 @@ const STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
 /// Bisections of each edge, which locate it to an eighth of the last step.
 const BISECTIONS: u32 = 3;
 
-/// A fault kind, on either the control plane or its other targets.
+/// A sampling stratum: one fault kind, on either control-plane nodes or all other targets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Stratum {
     pub(super) kind: String,
@@ -43,7 +43,7 @@ impl Stratum {
     }
 }
 
-/// The sampled runs of one stratum.
+/// The sampled runs of one fault kind and target class.
 #[derive(Debug, Default)]
 pub(super) struct Sampled {
     pub(super) targets: u64,
@@ -51,7 +51,7 @@ pub(super) struct Sampled {
     pub(super) violations: Violations,
 }
 
-/// The measurements.
+/// The measured vulnerable windows: the periods of the upgrade in which a single fault causes a violation.
 #[derive(Debug, Default)]
 pub(super) struct Windows {
     /// Faults were injected between time zero and this.
@@ -59,11 +59,11 @@ pub(super) struct Windows {
     pub(super) strata: BTreeMap<Stratum, Sampled>,
     /// The length of one window on one target, for violations that no sampled run has hit.
     pub(super) searched: BTreeMap<Key, Span>,
-    /// All runs of this stage.
+    /// The totals of all runs that measured windows.
     pub(super) tally: Tally,
 }
 
-/// The input of the stage.
+/// The inputs for measuring vulnerable windows.
 pub(super) struct Question<'a> {
     pub(super) runner: Runner<'a>,
     /// Every fault kind on every target.
@@ -80,7 +80,7 @@ pub(super) struct Question<'a> {
 
 /// Measures as many windows as the time budget allows.
 pub(super) fn measure(asked: &Question<'_>, crew: &mut Crew<'_, '_>) -> Result<Windows, Failed> {
-    // Other seeds take longer, by an estimated tenth at most. A fault after the end causes no violation.
+    // Other seeds take up to an estimated tenth longer. A fault after the end of the upgrade causes no violation.
     let mut windows = Windows { period: asked.end.since(Time::ZERO) * 11 / 10, ..Windows::default() };
     let mut sum = Sum::default();
     in_time(fill(&mut windows, &mut sum, asked, crew))?;

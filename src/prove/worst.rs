@@ -1,13 +1,13 @@
-//! Worst first: who waits for the first refutation is shown the kinds of faults that refute most, over the whole plan, before
-//! any other.
+//! Orders fault kinds for `--fail-fast`: the kinds that most often refute a plan are injected first, over the whole
+//! upgrade.
 //!
-//! Sorts of moments differ far less than kinds do (3 to 9 % of their runs refute), so they keep their order, in which one
-//! run without a fault serves all.
+//! Classes of injection points differ far less than kinds do (3% to 9% of their runs refute). They stay in time order,
+//! so that one fault-free run serves all of them.
 
 use crate::fault::FaultEntry;
 use crate::fault::catalog::WORST;
 
-/// The kinds of one pass over the plan's moments.
+/// The fault kinds to inject in one pass over the injection points.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Round {
     All,
@@ -16,7 +16,7 @@ pub(super) enum Round {
 }
 
 impl Round {
-    /// Those of a search; together they have every kind once.
+    /// The passes of a search. Together they cover every fault kind once.
     pub(super) const fn of(fail_fast: bool) -> &'static [Round] {
         if fail_fast { &[Round::Worst, Round::Others] } else { &[Round::All] }
     }

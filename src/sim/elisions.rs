@@ -1,4 +1,4 @@
-//! Tests that three optimizations do not change a run: lazy watch delivery, suspending idle kubelet probe workers, and
+//! Tests that three optimizations do not change a run: lazy watch delivery, compacting idle kubelet pod workers, and
 //! aggregating the endpoints of large workloads.
 
 use std::path::PathBuf;

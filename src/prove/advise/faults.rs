@@ -16,7 +16,7 @@ use crate::prove::report::Proof;
 use crate::prove::risk::StoredRisk;
 use crate::sim::outcome::Verdict;
 
-/// The most full proofs after the first. Each can reveal flaws that earlier ones hid.
+/// The most full proofs to run after the first. Each can reveal flaws that the earlier flaws hid.
 const PROOFS_MAX: usize = 4;
 
 /// The results of the default proof with one fault.
@@ -35,7 +35,7 @@ pub struct WithFaults {
     pub residual_risks: Vec<StoredRisk>,
 }
 
-/// What the search for a fault-tolerant scenario ended with.
+/// The result of the search for changes that make a scenario tolerate one fault.
 pub(super) struct Hardened {
     pub(super) results: WithFaults,
     /// The problems behind the remaining flaws.

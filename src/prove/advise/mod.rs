@@ -56,9 +56,9 @@ const CONFIRMING_SEEDS_MIN: u64 = 4;
 const SLOW_SHARE: usize = 4;
 /// The confirming seeds that run between two checks of the time budget.
 const SEEDS_PER_BATCH: usize = 16;
-/// The most times that the search resumes because the confirmation found a new problem.
+/// The most times that the search for fixes resumes because a confirming seed shows a new problem.
 const RESUMPTIONS_MAX: usize = 3;
-/// The most seeds that join the search each time.
+/// The most failing seeds that are added to the search each time that it resumes.
 const NEW_SEEDS_MAX: usize = 2;
 
 /// Searches for changes with which the scenario holds. Once [`Work::over`] is true, it returns the best result that it
@@ -92,7 +92,7 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
     if let Some(hardened) = hardened {
         search.conclude(&mut advice, plan, &state, hardened);
     }
-    // Runs without faults would make a change against a flaw look useless.
+    // Skipped if flaws were fixed, because runs without faults would make those changes look useless.
     if search.trials.events_per_run.get() <= SHORT_RUN && !had_flaws {
         search.weigh(&state, &mut advice.changes)?;
     }
@@ -122,7 +122,7 @@ pub fn next(plan: &Scenario, seed: u64, work: &mut Work<'_>) -> Result<Option<Ad
     search.advice(plan, &unchanged, &state, confirmed).map(Some)
 }
 
-/// The results of the final changes on the search's seeds and the confirming ones.
+/// The results of the final changes on all seeds, with normal and with slow pod start-ups.
 struct Confirmed {
     usual: Tried,
     slow: Tried,
@@ -149,7 +149,7 @@ impl Search<'_, '_, '_, '_> {
 
     /// Withdraws the changes that violate an invariant of the cluster, or block a drain, that was fine without them.
     fn without_regressions(&mut self, unchanged: &State, state: State) -> Result<State, Failed> {
-        // An upgrade that was blocked never reached whatever goes wrong later.
+        // An upgrade that was blocked never reached its later problems, so those are not regressions.
         let was_blocked = unchanged.usual.problems.values().any(|problem| problem.severity == Severity::Blocks);
         let is_no_worse = |state: &State| {
             let is_serious = |subject: &Subject, severity| subject.workload().is_none() || severity == Severity::Blocks;

@@ -141,7 +141,7 @@ impl Advice {
     }
 }
 
-/// One subject's share of a state's results.
+/// The results of a candidate for one workload or invariant, with slow start-ups if those fail more often.
 pub(super) fn came_of(subject: &Subject, state: &State) -> Came {
     let of = |tried: &Tried| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
@@ -174,7 +174,8 @@ fn located(survey: &Survey<'_>, given: &Scenario, problem: &Problem) -> Finding 
 }
 
 impl Search<'_, '_, '_, '_> {
-    /// The advice, without what takes further simulations. `given` knows where the workloads are defined.
+    /// Builds the advice, except for the parts that need further simulations. `given` supplies the workloads' source
+    /// locations.
     pub(super) fn advice(
         &self,
         given: &Scenario,

@@ -17,17 +17,17 @@ use crate::world::ids::AppId;
 const ROUNDS_MAX: usize = 12;
 /// The most values that are tried for one key.
 const VALUES_MAX: usize = 3;
-/// A change helps only if the time at risk is more than half as long again without it, plus this. An estimate of the
-/// noise between two runs that differ in unrelated settings.
+/// A change counts as helping only if the time at risk without it exceeds 1.5 times that with it, plus this margin. An
+/// estimate of the noise between two runs that differ in unrelated settings.
 const NOISE: Span = Span::millis(100);
 
 /// Changes that are made and removed together.
 #[derive(Clone, Debug)]
 pub(super) struct Step {
     pub(super) changes: Vec<Change>,
-    /// Standard practice is kept even if the simulated seeds do not need it.
+    /// Whether the changes are standard practice, and so are kept even if the simulated seeds do not need them.
     is_standard: bool,
-    /// Whose problem the step is for.
+    /// The workload or invariant whose problem these changes address.
     pub(super) subject: Subject,
 }
 
@@ -35,15 +35,15 @@ pub(super) struct Step {
 #[derive(Clone, Debug)]
 pub(super) struct State {
     pub(super) steps: Vec<Step>,
-    /// The blockers that no change removes. They are simulated as removed, so that the other fixes can be tested.
+    /// The drain blockers that no change removes. They are simulated as removed, so that the other fixes can be tested.
     pub(super) blockers: BTreeMap<AppId, Problem>,
     /// The scenario with the steps applied and without the `blockers`.
     pub(super) plan: Scenario,
-    /// That scenario with slow start-ups, if any are to be tested.
+    /// `plan` with slow pod start-ups, if any workload is to be tested with them.
     pub(super) slow_plan: Option<Scenario>,
     pub(super) usual: Tried,
     pub(super) slow: Tried,
-    /// The problems of both.
+    /// The problems found with normal start-ups, slow start-ups or injected faults.
     pub(super) problems: BTreeMap<Subject, Problem>,
 }
 
@@ -56,12 +56,12 @@ pub(super) fn changes(steps: &[Step]) -> Vec<&Change> {
     changes
 }
 
-/// Whether the problem leaves the upgrade unfinished or a workload down for good.
+/// Whether the problem leaves the upgrade unfinished or a workload permanently unavailable.
 fn is_lasting(problem: &Problem) -> bool {
     problem.severity == Severity::Blocks || problem.evidence.unavailable.is_some()
 }
 
-/// Whether a subject is clearly worse off with one set of changes than with the other.
+/// Whether problem `one` is clearly worse than `other`. `None` means that there is no problem.
 fn is_worse(one: Option<&Problem>, other: Option<&Problem>) -> bool {
     one.is_some_and(|one| {
         other.is_none_or(|other| {
@@ -73,19 +73,19 @@ fn is_worse(one: Option<&Problem>, other: Option<&Problem>) -> bool {
     })
 }
 
-/// The search for one scenario.
+/// The state of the search for fixes to one scenario.
 pub(super) struct Search<'p, 'c, 'a, 'w> {
     pub(super) trials: Trials<'p, 'c, 'a, 'w>,
     pub(super) survey: Survey<'p>,
-    /// The paths that must not change.
+    /// The scenario keys that must not change (`--keep`).
     keep: &'p [String],
     /// The seeds on which candidates are compared.
     pub(super) seeds: Vec<u64>,
     /// The values that were tried, by path.
     tried: BTreeMap<String, Vec<String>>,
-    /// Each subject's problem before any change was made for it.
+    /// The problem of each workload or invariant before any change was made for it.
     pub(super) original: BTreeMap<Subject, Problem>,
-    /// The subjects whose changes were withdrawn, each with the reason.
+    /// The workloads and invariants whose changes were withdrawn, each with the reason.
     pub(super) withdrawn: BTreeMap<Subject, String>,
     /// The fault kinds that each candidate must also tolerate.
     pub(super) fault_kinds: Vec<&'static crate::fault::FaultEntry>,
@@ -155,7 +155,8 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
         is_lasting(problem) && self.original.get(&problem.subject).is_some_and(|original| !is_lasting(original))
     }
 
-    /// Takes the next step for every problem; `None` if there is none to take.
+    /// Applies the next untried remedy for every problem and simulates the result. `None` if there is nothing left to
+    /// try.
     fn round(&mut self, state: &State) -> Result<Option<State>, Failed> {
         let survey = Survey::new(&state.plan);
         let (mut kept, mut blockers, mut added) = (state.steps.clone(), state.blockers.clone(), Vec::new());
@@ -190,7 +191,7 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
         if let Some(next) = self.evaluate(all(), &blockers)? {
             return Ok(Some(next));
         }
-        // Most often the added replicas do not fit.
+        // The usual reason for an unusable candidate is that the added replicas do not fit, so try more nodes.
         let nodes = self.trials.changed(&changes(&all())).and_then(|plan| Survey::new(&plan).more_nodes(None));
         if let Some((nodes, step)) = nodes.filter(|nodes| !self.is_kept(nodes)).zip(added.first()) {
             let nodes = Step { changes: vec![nodes], is_standard: false, subject: step.subject.clone() };
@@ -283,7 +284,7 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
                 false => is_needed_by_any,
             };
             let (needed, useless): (Vec<Step>, Vec<Step>) = state.steps.iter().cloned().partition(is_needed);
-            // With more seeds they may turn out to help after all.
+            // Allow these changes to be tried again, because they may help on additional seeds.
             for change in useless.iter().flat_map(|step| &step.changes) {
                 self.tried.remove(&change.path());
             }

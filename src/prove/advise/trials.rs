@@ -20,7 +20,8 @@ use crate::world::spec::OnSigterm;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tried {
     pub(super) came: Came,
-    /// For each subject its worst problem on any seed, with the causes of all of them. Accepted ones are left out.
+    /// The worst problem of each workload or invariant on any seed, with the causes from all seeds. Accepted problems
+    /// are left out.
     pub(super) problems: BTreeMap<Subject, Problem>,
     /// The seeds that do not hold, each with the subjects that have a problem. A seed that only reached a simulation
     /// limit has none.
@@ -100,7 +101,7 @@ impl<'p, 'c, 'a, 'w> Trials<'p, 'c, 'a, 'w> {
         let surveys = plans.map(|(plan, _)| Survey::new(plan));
         let runs: Vec<(usize, u64)> = (0..N).flat_map(|at| plans[at].1.iter().map(move |seed| (at, *seed))).collect();
         let one = |&(at, seed): &(usize, u64)| {
-            // A short run ends before it checks the flag itself.
+            // Check for cancellation here, because a short run can end before it checks the flag itself.
             if stop.load(Ordering::Relaxed) {
                 return Err(Failed::Stopped);
             }
@@ -133,7 +134,7 @@ pub(super) fn with_slow_start(plan: &Scenario, apps: impl Iterator<Item = AppId>
     Some(slow)
 }
 
-/// `None` for a changed scenario whose cluster is never healthy, because that only rules out the changes.
+/// Maps the error for a cluster that never becomes healthy to `None`, because it only rules out the candidate changes.
 pub(super) fn if_healthy<T>(result: Result<T, Failed>) -> Result<Option<T>, Failed> {
     match result {
         Err(Failed::Broken { never_healthy: true, .. }) => Ok(None),

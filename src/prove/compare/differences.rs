@@ -11,7 +11,7 @@ use crate::scenario::{self, Scenario};
 
 /// The top-level tables that describe the cluster.
 const INFRASTRUCTURE: [&str; 3] = ["cluster", "node_pool", "app"];
-/// A table with one of these keys is a single value.
+/// The keys that mark a table as a probability distribution, which is compared as a single value.
 const DISTRIBUTIONS: [&str; 4] = ["fixed", "uniform", "exponential", "lognormal"];
 
 /// Why a setting differs between variants.
@@ -31,15 +31,15 @@ pub enum DifferenceKind {
 pub struct SettingDifference {
     /// The setting's path. `*` stands for all node pools or workloads that have the setting.
     pub key: String,
-    /// Why it differs.
+    /// Why the setting differs.
     pub kind: DifferenceKind,
     /// Its value by variant name. For an ignored setting, `ignored` for each variant that ignores it.
     pub values: BTreeMap<String, String>,
-    /// The same by strategy, for people. The wording may change between releases.
+    /// A human-readable summary of the values by strategy. The wording may change between releases.
     pub message: String,
 }
 
-/// Values by path.
+/// Setting values by dotted path.
 type Settings = BTreeMap<String, String>;
 
 /// The ignored settings and then the differing defaults, each in the order of their keys.
@@ -67,7 +67,7 @@ fn defaults(variants: &[Runs<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
     if plans().map(|plan| plan.strategy.name()).collect::<BTreeSet<_>>().len() < 2 {
         return BTreeMap::new();
     }
-    // The distinct values of each path: the defaults, and all of them.
+    // For each path: its distinct default values, and all its distinct values.
     let mut seen: BTreeMap<String, (BTreeSet<String>, BTreeSet<String>)> = BTreeMap::new();
     for plan in plans() {
         let given = flattened(&plan.table);
@@ -118,7 +118,7 @@ fn effective(plan: &Scenario) -> Settings {
     let mut sources = Sources::new();
     let id = sources.add("", scenario::resolved(plan));
     let mut settings = flattened(&parse(&sources, id, &Diagnostics::new()));
-    // The resolved scenario leaves these to the strategy.
+    // The resolved scenario omits these settings because they depend on the strategy.
     let plane = &plan.spec.control_plane;
     let mut set = |path: &str, value: String| drop(settings.insert(path.to_owned(), value));
     set("cluster.control_plane.managed", plane.managed.to_string());

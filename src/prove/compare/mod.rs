@@ -27,9 +27,9 @@ use crate::strategy::Target;
 /// One of the upgrade plans that are compared.
 #[derive(Clone, Debug)]
 pub struct Variant {
-    /// Its name in reports.
+    /// The variant's name in reports.
     pub name: String,
-    /// Its scenario.
+    /// The variant's scenario.
     pub plan: Scenario,
 }
 
@@ -95,18 +95,18 @@ impl Comparison {
 /// Two variants on the same seeds. Differences are the second's figures minus the first's.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Pair {
-    /// The name of the first.
+    /// The name of the first variant.
     pub first: String,
-    /// The name of the second.
+    /// The name of the second variant.
     pub second: String,
     /// The number of seeds that refute only the first, and only the second.
     pub only: (u64, u64),
-    /// The p-value of that split (exact McNemar test). It is Holm-corrected for all pairs of variants, because the same
-    /// runs decide which variant comes first.
+    /// The p-value of the difference in refuted seeds (exact McNemar test). It is Holm-corrected for all pairs of
+    /// variants, because the same runs decide which variant comes first.
     pub p: f64,
     /// Confidence interval of the median difference in time at risk, in seconds. Not corrected for multiple comparisons.
     pub exposed_s: Option<(f64, f64)>,
-    /// The same for the duration, over the seeds on which both variants completed.
+    /// Confidence interval of the median difference in duration, over the seeds on which both variants completed.
     pub seconds: Option<(f64, f64)>,
 }
 
@@ -203,7 +203,8 @@ pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
 }
 
-/// The variants to simulate. If one needs benign infrastructure, all get it, so that they stay comparable.
+/// The variants to simulate. If assumed infrastructure alone makes one fail, it is replaced in all, so that they stay
+/// comparable.
 fn reviewed(variants: &[Variant], stop: &AtomicBool) -> Result<(Review, Vec<Variant>), Failed> {
     // The order in which the variants were given must not affect the result.
     let mut plans: Vec<&Scenario> = variants.iter().map(|variant| &variant.plan).collect();
@@ -220,7 +221,7 @@ fn reviewed(variants: &[Variant], stop: &AtomicBool) -> Result<(Review, Vec<Vari
     Ok((review, variants))
 }
 
-/// One run that is due.
+/// One variant and seed to simulate.
 struct Job {
     variant: usize,
     seed: u64,

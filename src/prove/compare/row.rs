@@ -38,29 +38,29 @@ pub struct Spread {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Row {
-    /// Its name.
+    /// The variant's name.
     pub name: String,
     /// A shorter name for tables and charts.
     pub label: String,
-    /// The name of its strategy.
+    /// The name of the variant's strategy.
     pub strategy: String,
-    /// The hash of its scenario.
+    /// The hash of the variant's scenario.
     pub hash: String,
-    /// Its strategy's settings and the other keys that it changes, as `PATH=VALUE`.
+    /// The variant's strategy settings and the other keys that it changes, as `PATH=VALUE`.
     pub settings: Vec<String>,
-    /// Warnings about its scenario.
+    /// Warnings about the variant's scenario.
     pub warnings: Vec<String>,
-    /// The number of seeds on which it met the objectives.
+    /// The number of seeds on which the variant met the objectives.
     pub holds: u64,
-    /// The number of seeds that refute it.
+    /// The number of seeds that refute the variant.
     pub refuted: u64,
-    /// The number of seeds on which it violated each invariant.
+    /// The number of seeds on which each invariant was violated.
     pub violations: BTreeMap<String, u64>,
     /// The number of seeds on which the upgrade completed.
     pub completed: u64,
     /// The number of seeds by how the upgrade ended.
     pub endings: BTreeMap<Ending, u64>,
-    /// Whether its strategy leaves the Kubernetes version unchanged although other variants upgrade it.
+    /// Whether the strategy leaves the Kubernetes version unchanged although other variants upgrade it.
     pub skips_upgrade: bool,
     /// The number of faults that fired during the upgrade, summed over seeds. A recurring fault counts once per seed.
     pub faults_fired: u64,
@@ -89,26 +89,26 @@ pub struct Row {
     pub peak_extra_nodes: u64,
     /// The mean node-hours above the cluster's normal size. A run that never ends counts until the simulation stops.
     pub extra_node_hours: f64,
-    /// The mean price of those node-hours. `None` if no node pool has a price.
+    /// The mean price of the extra node-hours. `None` if no node pool has a price.
     pub extra_cost: Option<f64>,
     /// The median time until a control-plane node runs the new version and cannot be rolled back, in seconds. `None` if
     /// none is upgraded, or for a managed control plane.
     pub no_return_s: Option<f64>,
     /// The state of the cluster after the first seed on which the upgrade did not complete.
     pub final_state: Option<FinalState>,
-    /// The distributions over its runs.
+    /// Histograms of the variant's runs.
     pub sweep: Sweep,
     /// Whether no other variant is at least as good in both time at risk and duration, and better in one.
     pub front: bool,
-    /// Lines that explain its first refuted seed, or else name its longest upgrade phases.
+    /// Lines that explain the first refuted seed, or else name the longest upgrade phases.
     pub mechanism: Vec<String>,
-    /// Its scenario as a TOML file.
+    /// The variant's scenario as TOML.
     #[serde(skip)]
     pub document: String,
     /// For each factor of the grid, the index of this variant's value.
     #[serde(skip)]
     pub(crate) levels: Vec<usize>,
-    /// Its runs, from seed 1.
+    /// The variant's runs, starting with seed 1.
     #[serde(skip)]
     pub(crate) runs: Vec<Drawn>,
 }
@@ -134,12 +134,12 @@ pub struct FinalState {
 }
 
 impl Row {
-    /// The number of seeds on which it did the work that is being compared.
+    /// The number of seeds on which the variant actually upgraded the cluster.
     pub(crate) const fn upgraded(&self) -> u64 {
         if self.skips_upgrade { 0 } else { self.completed }
     }
 
-    /// Whether it met the objectives on every seed.
+    /// Whether the variant met the objectives on every seed.
     pub(crate) fn always_holds(&self) -> bool {
         self.holds == self.runs.len() as u64
     }
@@ -209,7 +209,8 @@ impl Runs<'_> {
         })
     }
 
-    /// A fault that follows the upgrade in every variant is not missed, because it treats all of them alike.
+    /// Counts the seeds on which each scheduled fault did not fire during the upgrade. A fault that fires after the
+    /// upgrade in every variant is not counted, because it treats all variants equally.
     fn faults_missed(&self) -> BTreeMap<String, u64> {
         let mut missed = Vec::new();
         for run in self.runs {
@@ -222,7 +223,7 @@ impl Runs<'_> {
     fn maintenance_windows(&self) -> Option<u64> {
         let completed = || self.runs.iter().filter(|run| run.is_completed());
         let used = sorted(completed().filter_map(|run| run.windows));
-        // The nearest rank, because an interpolated number of windows has no meaning.
+        // Use the nearest-rank percentile, because a fractional number of windows has no meaning.
         let rank = (used.len() as u64 * u64::from(P95.ppm())).div_ceil(1_000_000) as usize;
         used.get(rank.saturating_sub(1)).copied().or_else(|| {
             let window = self.variant.plan.max_duration?.as_nanos().max(1);
@@ -233,7 +234,7 @@ impl Runs<'_> {
 
     fn min_ready(&self) -> Option<(String, f64)> {
         let apps = self.variant.plan.spec.apps.iter();
-        // An outcome lists the workloads by name.
+        // A run's Ready counts are ordered by workload name, so sort the replicas likewise.
         let replicas: BTreeMap<&str, u32> = apps.map(|app| (app.name.as_str(), app.replicas)).collect();
         let share = |(index, (name, replicas)): (usize, (&str, u32))| {
             let least = self.runs.iter().filter_map(|run| run.ready.get(index)).min()?;
@@ -301,7 +302,7 @@ fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
     ascending
 }
 
-/// Infinite if there are no values.
+/// The median and the 5th and 95th percentiles. All are infinite if there are no values.
 fn spread(values: impl Iterator<Item = u64>, convert: fn(u64) -> f64) -> Spread {
     let ascending = sorted(values);
     let at = |share| quantiles::of_integers(&ascending, share).map_or(f64::INFINITY, convert);

@@ -18,7 +18,7 @@ pub(super) const BUDGET: &str = "budget";
 /// The name of the invariant that components comply with the version skew policy.
 const VERSION_SKEW: &str = "version-skew";
 
-/// What has a problem.
+/// The workload, or the cluster-wide invariant, that a problem concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Subject {
     Workload(AppId),
@@ -35,15 +35,15 @@ impl Subject {
     }
 }
 
-/// A problem before it is put into words.
+/// A diagnosed problem, from which a finding is written.
 #[derive(Clone, Debug)]
 pub(crate) struct Problem {
     pub(crate) subject: Subject,
     pub(crate) severity: Severity,
-    /// Never empty. The main cause is first.
+    /// The causes, main cause first. Never empty.
     pub(crate) causes: Vec<Cause>,
     pub(crate) accepted: bool,
-    /// Empty for a problem of the cluster.
+    /// The workload's evidence from the run. Empty for a cluster-wide problem.
     pub(crate) evidence: WorkloadEvidence,
     /// The violation behind a problem of the cluster.
     pub(crate) reason: Option<Reason>,
@@ -55,7 +55,7 @@ impl Problem {
         Problem { subject, severity, causes, accepted: false, evidence, reason: None }
     }
 
-    /// Whether the simulation can continue past this problem with [`Scenario::unblocked`](crate::scenario::Scenario).
+    /// The workload, if it blocks the upgrade. [`Scenario::unblocked`](crate::scenario::Scenario) can simulate past it.
     pub(crate) fn blocking_workload(&self) -> Option<AppId> {
         self.subject.workload().filter(|_| self.severity == Severity::Blocks)
     }
@@ -172,7 +172,7 @@ fn traffic_problem(
     let mut causes: Vec<Cause> =
         evidence.unavailable.map(|_| unavailability(survey, app, evidence)).into_iter().collect();
     let mut symptoms: Vec<Symptom> = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect();
-    // The other symptoms of an outage are usually its first seconds.
+    // Put missing endpoints first, because the other symptoms of an outage usually cover only its first seconds.
     symptoms.sort_by_key(|symptom| !matches!(symptom, Symptom::NoEndpoints | Symptom::NoTargets));
     for cause in symptoms.into_iter().map(|symptom| cause_of(survey, app, evidence, symptom)) {
         if !causes.contains(&cause) {

@@ -47,7 +47,7 @@ pub(super) fn add(
         let again = match sim::run(&unblocked, finished.outcome.seed, Watch { progress: None, ..watch }) {
             Ok(again) => again,
             Err(stopped @ InternalError::Stopped { .. }) => return Err(stopped),
-            // The user did not write this scenario, so its failure must not cost them their result.
+            // The user did not write this scenario, so its failure must not discard their result.
             Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => break,
         };
         problems = diagnose(&Survey::new(&unblocked), &again.outcome);
@@ -71,7 +71,7 @@ fn open_blockers(problems: &[Problem]) -> impl Iterator<Item = AppId> {
     problems.iter().filter(|problem| !problem.accepted).filter_map(Problem::blocking_workload)
 }
 
-/// An accepted blocker is removed when the scenario is read, so no run shows it.
+/// The problems for accepted drain blockers. These are removed when the scenario is read, so no run shows them.
 fn accepted_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
     plan.accepted_findings().filter(|(_, severity)| *severity == Severity::Blocks).map(|(app, severity)| Problem {
         subject: Subject::Workload(app),
@@ -83,7 +83,7 @@ fn accepted_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
     })
 }
 
-/// The findings so far.
+/// Collects the findings of a run and of its repetitions without drain blockers.
 struct Report<'a> {
     survey: &'a Survey<'a>,
     given: &'a Scenario,

@@ -48,13 +48,13 @@ pub(crate) enum Cause {
     OtherInvariant,
 }
 
-/// The stable name of a cause, and a sentence that is true of one workload or of several.
+/// The stable name of a root cause, and an explanation that reads correctly for one workload or several.
 pub(crate) struct Description {
     pub(crate) name: &'static str,
     pub(crate) explanation: &'static str,
 }
 
-/// One row for each cause keeps the name beside its sentence.
+/// Generates `Cause::description` from a table with one row per cause: variant, stable name and explanation.
 macro_rules! describe {
     ($($cause:ident $name:literal $explanation:literal)*) => {
         impl Cause {

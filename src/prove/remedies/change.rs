@@ -147,7 +147,7 @@ pub(crate) const CONTROL_PLANE_NODES: Setting = Setting {
     field: "",
 };
 
-/// The settings of a workload's table.
+/// The settings that advice can change in an `[app.NAME]` table.
 pub(crate) const OF_WORKLOADS: [Setting; 15] = [
     REPLICAS,
     HPA_MIN,

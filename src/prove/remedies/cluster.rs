@@ -131,7 +131,7 @@ impl Survey<'_> {
         TUNINGS.iter().filter(|(of, ..)| *of == purpose).filter_map(change).collect()
     }
 
-    /// The target as TOML, if the strategy has this setting and it is not at the target yet.
+    /// The suggested value as TOML, if the strategy has this setting and does not meet the target yet.
     fn tuned(&self, key: &str, target: Target) -> Option<String> {
         let values = &self.plan.strategy.values;
         let kind = values.entry().settings.iter().find(|setting| setting.key == key)?.kind;

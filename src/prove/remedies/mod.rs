@@ -1,7 +1,7 @@
-//! The one table of fixes, by cause. Findings and `check` print its entries, and `advise` tests them.
+//! The table of fixes, by root cause. Findings and `check` print its entries, and `advise` tests them.
 //!
-//! Remedies follow standard practice rather than what merely passes the simulation. For example, a single replica gets a
-//! second one, although a long enough preStop sleep would often outlast the start of its replacement.
+//! Remedies follow standard practice rather than what merely passes the simulation. For example, a single replica gets
+//! a second one, although a long enough preStop sleep would often outlast the start of its replacement.
 
 mod cause;
 pub(super) mod change;
@@ -19,7 +19,7 @@ use crate::world::ids::AppId;
 use crate::world::spec::Keeper;
 use cluster::Tuning;
 
-/// What to do about a cause.
+/// The changes and manual steps that address a root cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Remedy {
     /// Standard practice, which is worth applying even where one simulation does not need it.
@@ -56,7 +56,7 @@ impl Remedy {
         Remedy { manual: text.into(), ..Remedy::default() }
     }
 
-    /// The first thing to do, without a final full stop.
+    /// Describes the first fix to try, without a final full stop.
     pub(super) fn summary(&self) -> String {
         let first = Some(&self.standard).filter(|changes| !changes.is_empty()).or(self.alternatives.first());
         first.map_or_else(|| self.manual.clone(), summary)

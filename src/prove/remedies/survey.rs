@@ -11,7 +11,7 @@ use crate::world::spec::{AppSpec, BudgetSpec, Keeper, OnSigterm, ProbeSpec};
 /// The start-up time that a fix must tolerate. An estimate of a slow server, such as a JVM with a warm-up.
 const SLOW_START_UP: Span = Span::secs(60);
 
-/// A scenario, with the PodDisruptionBudgets and clients of each workload.
+/// A scenario with an index of each workload's PodDisruptionBudgets, clients and assumed values.
 pub(crate) struct Survey<'p> {
     pub(crate) plan: &'p Scenario,
     budgets: IdVec<AppId, Vec<&'p BudgetSpec>>,
@@ -86,7 +86,7 @@ impl<'p> Survey<'p> {
     }
 }
 
-/// A second less than the time until a failing probe first restarts the container.
+/// The longest start-up that a probe tolerates: one second less than the time until it first restarts the container.
 fn tolerated_start_up(probe: ProbeSpec) -> Span {
     let retries = probe.period.as_nanos().saturating_mul(probe.failures.saturating_sub(1).into());
     Span::nanos(probe.initial_delay.as_nanos().saturating_add(retries)).saturating_sub(Span::secs(1))

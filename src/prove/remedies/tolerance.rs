@@ -9,20 +9,20 @@ use crate::world::spec::Spread;
 
 /// The fewest etcd members that keep quorum if one is being upgraded and another fails.
 const CONTROL_PLANE_NODES: u32 = 5;
-/// The fewest replicas of which one serves if one is drained and another fails.
+/// The fewest replicas that leave one serving if one is drained and another fails.
 const REPLICAS: u32 = 3;
 /// The preStop sleeps to try, in seconds. They outlast a leader failover (about 25 s), then the detection of a dead API
 /// server connection (45 s), then both.
 const SLEEPS_S: [u64; 3] = [30, 60, 90];
 
 impl Survey<'_> {
-    /// For etcd losing quorum when a member fails during the upgrade.
+    /// The remedy for etcd losing quorum when a member fails during the upgrade.
     pub(super) fn spare_member(&self) -> Remedy {
         let manual = "upgrade one control-plane node at a time, and check that all etcd members are healthy first";
         Remedy::manual(manual).standard(self.five_nodes()).standard(self.tuning(Tuning::ControlPlanePace))
     }
 
-    /// For a workload whose last pods fail while a drain has removed another.
+    /// The remedy for a workload whose last pods fail while a drain has removed another.
     pub(super) fn spare_replica(&self, app: AppId) -> Remedy {
         let is_short = self.app(app).replicas < REPLICAS;
         Remedy::manual("run three or more replicas on different nodes and in different zones")
@@ -35,7 +35,7 @@ impl Survey<'_> {
             .or(self.one_more_replica(app))
     }
 
-    /// For a drained pod that exits while a fault holds up endpoint updates.
+    /// The remedy for a drained pod that exits while a fault delays endpoint updates.
     pub(super) fn longer_sleep(&self, app: AppId) -> Remedy {
         let next = SLEEPS_S.into_iter().find(|seconds| Span::secs(*seconds) > self.app(app).pre_stop);
         Remedy::manual("make the API load balancer close connections to unhealthy API servers, and retry in clients")
@@ -43,7 +43,7 @@ impl Survey<'_> {
             .or(self.five_nodes())
     }
 
-    /// For a fault from which the cluster recovers more slowly during the upgrade.
+    /// The remedy for a fault from which the cluster recovers more slowly during the upgrade.
     pub(super) fn faster_recovery(&self, app: AppId) -> Remedy {
         Remedy::manual("keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time")
             .or(self.five_nodes())
@@ -52,7 +52,7 @@ impl Survey<'_> {
             .or(self.one_more_replica(app))
     }
 
-    /// `None` if there are five already, or if the provider decides.
+    /// Raises the control plane to five nodes. `None` if it has that many already or is managed.
     fn five_nodes(&self) -> Option<Change> {
         let plane = &self.plan.spec.control_plane;
         (plane.replicas < CONTROL_PLANE_NODES && !plane.managed)

@@ -13,10 +13,10 @@ use crate::world::spec::{BudgetSpec, ExternalPolicy, Keeper, OnSigterm, Spread, 
 /// The preStop sleep beyond a load balancer's known delay, in seconds. Endpoint updates take about 1 s in a healthy
 /// cluster; the rest is a margin for a busy control plane. An estimate.
 const SLEEP_MARGIN_S: u64 = 10;
-/// The longest sleep to try when the computed one is not enough, in seconds. An estimate.
+/// The longest preStop sleep to try when the computed one is not enough, in seconds. An estimate.
 const SLEEP_TRIED_MAX_S: u64 = 60;
-/// The time to leave between the end of the preStop hook and SIGKILL, in seconds: what the workload has now, within
-/// these bounds. The upper one is what the default grace period of 30 s leaves after a 10 s sleep. An estimate.
+/// The bounds on the time to leave between the end of the preStop hook and SIGKILL, in seconds. The upper one is what
+/// the default grace period of 30 s leaves after a 10 s sleep. An estimate.
 const SHUTDOWN_S: std::ops::RangeInclusive<u64> = 10..=20;
 /// A startup probe that allows 2 minutes, twice the slow start-up that advice is tested with.
 const STARTUP_PROBE: &str = "{ period = \"5s\", failure_threshold = 24 }";
@@ -24,7 +24,7 @@ const STARTUP_PROBE: &str = "{ period = \"5s\", failure_threshold = 24 }";
 const DRAINING_S: u64 = 60;
 /// The fewest members with which a consensus group survives the loss of one.
 const QUORUM_MEMBERS_MIN: u32 = 3;
-/// The quantile that stands for the maximum of an unbounded distribution.
+/// The quantile used in place of the maximum of an unbounded distribution.
 const WORST_CASE: Ratio = Ratio::from_ppm(999_000);
 
 fn whole_seconds(span: Span) -> u64 {
@@ -40,7 +40,7 @@ impl Survey<'_> {
         setting.change(&format!("app.{}", self.app(app).name), value, summary)
     }
 
-    /// Whether the problem follows from what the workload is, so that no setting can remove it.
+    /// Whether the problem follows from the workload's design, so that no setting can remove it.
     pub(super) fn is_inherent(&self, app: AppId, cause: Cause) -> bool {
         let is_irreplaceable = |members| self.app(app).replicas < members && !self.can_scale(app);
         match self.plan.role(app) {
@@ -78,7 +78,8 @@ impl Survey<'_> {
         Remedy::manual(format!("no safe manifest change, because {obstacle}, or {otherwise}"))
     }
 
-    /// What a server lacks of the usual protections. Each covers a case that a given seed may not produce.
+    /// The standard protections that a workload lacks: replicas, a PodDisruptionBudget, a preStop hook and probes. Each
+    /// covers a case that a given seed may not produce.
     pub(super) fn protections(&self, app: AppId) -> Vec<Change> {
         let spec = self.app(app);
         let is_evicted_safely = spec.replicas > 1 || self.can_scale(app);
@@ -196,7 +197,7 @@ impl Survey<'_> {
             self.set(app, setting, format!("\"{seconds}s\""), format!("a {seconds} s {noun}"))
         };
         let mut changes = Vec::new();
-        // If the sidecar stops first, `spec` has its hook rather than the application's.
+        // If the sidecar stops first, `spec.pre_stop` is the sidecar's hook rather than the application's.
         if new > old && !spec.sidecar_goes_first {
             changes.push(timed(change::PRE_STOP, new, "preStop sleep"));
         }
@@ -222,7 +223,7 @@ impl Survey<'_> {
         sidecar.is_some_and(|sidecar| sidecar.get("native").is_none_or(|native| native.kind != ValueKind::Bool(true)))
     }
 
-    /// For a pod that stops while it still gets traffic.
+    /// The remedy for a pod that stops while it still gets traffic.
     pub(super) fn later_exit(&self, app: AppId) -> Remedy {
         let doubled = (whole_seconds(self.app(app).pre_stop) * 2).next_multiple_of(5).min(SLEEP_TRIED_MAX_S);
         Remedy::manual("keep terminating pods serving until kube-proxy and load balancers stop routing to them")
@@ -236,7 +237,7 @@ impl Survey<'_> {
             .or(self.closes_connections(app))
     }
 
-    /// For a pod that cuts requests or keep-alive connections when it stops.
+    /// The remedy for a pod that cuts requests or keep-alive connections when it stops.
     pub(super) fn graceful_shutdown(&self, app: AppId) -> Remedy {
         let spec = self.app(app);
         let grace = whole_seconds(spec.pre_stop + worst(&spec.latency)) + SHUTDOWN_S.end();
@@ -253,7 +254,7 @@ impl Survey<'_> {
         (self.app(app).on_sigterm != OnSigterm::Drain).then(|| self.set(app, change::ON_SIGTERM, "\"drain\"", summary))
     }
 
-    /// For traffic that fails at a node on its way to a pod.
+    /// The remedy for traffic that fails at a node on its way to a pod.
     pub(super) fn safe_path(&self, app: AppId, cause: Cause) -> Remedy {
         let manual = match self.app(app).balancer {
             _ if cause == Cause::DaemonSetPod => {
@@ -273,7 +274,7 @@ impl Survey<'_> {
         .or(self.cluster_policy(app))
     }
 
-    /// For a load balancer that runs out of healthy targets.
+    /// The remedy for a load balancer that runs out of healthy targets.
     pub(super) fn healthy_targets(&self, app: AppId) -> Remedy {
         let lacks_gate = self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
         Remedy::manual("replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy")

@@ -8,8 +8,8 @@ use crate::sim::caveats::Assumption;
 use crate::world::ids::AppId;
 use crate::world::spec::Place;
 
-/// The fact for the first affected workload, with the assumed value. `None` if a facts file cannot state the topic, or
-/// the workload was not imported.
+/// Example facts-file lines that state the assumed value for the first affected workload. `None` if a facts file cannot
+/// state the topic, or the workload was not imported.
 pub(super) fn example(plan: &Scenario, assumption: &Assumption) -> Option<String> {
     let topic = Topic::ALL.into_iter().find(|topic| topic.id() == assumption.id)?;
     let comment = match topic {

@@ -3,8 +3,8 @@
 //! [`sim::run`] judges a scenario exactly as written, and so do the runs inside a proof, an advice search and a
 //! comparison. Around them, a review does two things:
 //!
-//! - If a violation is caused only by assumed infrastructure, the command simulates benign infrastructure instead, and
-//!   reports that as an assumption.
+//! - If a violation is caused only by assumed infrastructure, the command simulates benign infrastructure (more
+//!   capacity, or connection draining) instead, and reports that as an assumption.
 //! - If there is no violation, one run for each topic tests whether a plausible worse value would cause one.
 
 mod facts;
@@ -26,7 +26,8 @@ use crate::world::messages::fact::Fact;
 
 /// The topics whose assumed values may be to blame for a violation.
 const INFRASTRUCTURE: [Topic; 3] = [Topic::LoadBalancer, Topic::NodeSize, Topic::NodeCount];
-/// The number of seeds on which benign infrastructure must hold, so that different timing alone does not explain it.
+/// The number of seeds that must pass with more favorable infrastructure, so that different timing alone does not
+/// explain the pass.
 const BENIGN_SEEDS: u64 = 3;
 /// A pod that stays unscheduled for longer than this lacks a node; a scheduler failover is shorter. An estimate.
 const PENDING_MAX: Span = Span::secs(30);
@@ -63,23 +64,23 @@ pub(super) fn with_worse(plan: &Scenario, topics: &[Topic]) -> Option<Scenario> 
     })
 }
 
-/// Which of a scenario's assumptions have to be replaced before it is judged.
+/// Records which assumed infrastructure values must be replaced before a scenario is evaluated.
 pub(super) struct Review {
     seed: u64,
     excuse: Option<Excuse>,
 }
 
-/// A violation that does not occur with benign values for `topics`.
+/// A violation that disappears when the values assumed for `topics` are replaced by more favorable ones.
 struct Excuse {
     topics: Vec<Topic>,
     trial: Trial,
 }
 
-/// A run with the less favourable values of a topic.
+/// A run with the less favorable values for one kind of assumption.
 struct Trial {
-    /// The subjects whose values differ.
+    /// The workloads, client groups or node pools whose values were changed.
     changed: BTreeSet<String>,
-    /// `None` if the values could not be simulated.
+    /// The run's outcome, or `None` if the values could not be simulated.
     outcome: Option<Outcome>,
 }
 
@@ -165,8 +166,8 @@ impl Trial {
         Ok(Trial { changed: worse.changed, outcome: finished.map(|finished| finished.outcome) })
     }
 
-    /// What the trial shows about one entry. Harm is attributed to the subjects whose own workload suffers it; if there
-    /// are none, any changed subject may be the cause.
+    /// Describes one assumption with the result of this run. Harm is attributed to the changed workloads that suffer
+    /// it. If none does, any changed value may be the cause.
     fn assumption(&self, plan: &Scenario, assumed: &Assumed, is_benign: bool) -> Assumption {
         let harmless = || Assumption { flips_verdict: Some(false), ..untested(assumed) };
         let mut subjects: Vec<&String> = assumed.of.iter().filter(|name| self.changed.contains(*name)).collect();
@@ -217,8 +218,8 @@ fn untested(assumed: &Assumed) -> Assumption {
     }
 }
 
-/// Runs a scenario that the user did not write, whose failure must not cost them the verdict. Returns `None` if it
-/// cannot be simulated, and an error only if it was stopped.
+/// Runs a generated scenario, whose failure must not discard the user's verdict. Returns `None` if it cannot be
+/// simulated, and an error only if it was cancelled.
 fn attempt(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Option<Finished>, InternalError> {
     match sim::run(plan, seed, watch) {
         Ok(finished) => Ok(Some(finished)),

@@ -13,7 +13,7 @@ use crate::world::spec::{AppSpec, ExternalPolicy};
 
 /// The upper end of the default start-up time. A probe that allows no more than this leaves no slower value to test.
 const USUAL_START_UP: Span = Span::secs(2);
-/// How many times busier than assumed a workload may plausibly be; an estimate.
+/// The factor by which the real request rate may plausibly exceed the assumed one. An estimate.
 const BUSIER: i64 = 10;
 /// How many times more or larger nodes the real cluster may plausibly have; an estimate.
 const MORE_CAPACITY: i64 = 2;
@@ -31,7 +31,7 @@ const NEUTRAL_PRESET: &str = "generic";
 /// A scenario with other values in place of the assumed ones.
 pub(super) struct Variant {
     pub(super) plan: Result<Scenario, Refused>,
-    /// The subjects whose values were replaced.
+    /// The workloads, client groups or node pools whose values were replaced.
     pub(super) changed: BTreeSet<String>,
 }
 

@@ -9,7 +9,7 @@ use crate::sim::outcome::UpgradeResult;
 /// The most names that a sentence lists.
 const NAMES_MAX: usize = 3;
 
-/// The workload of a subject; a client group is written as `workload/group`.
+/// The workload name in `subject`, which is either a workload or a client group written as `workload/group`.
 pub(super) fn workload(subject: &str) -> &str {
     subject.split_once('/').map_or(subject, |(workload, _)| workload)
 }
@@ -35,7 +35,8 @@ fn value(assumed: &Assumed, index: usize) -> &str {
     assumed.values.get(index).map_or("", |(_, value)| value.trim_matches('"'))
 }
 
-/// What was assumed of `subjects`. If `is_benign`, the benign value was simulated instead of the scenario's.
+/// Describes what was assumed about `subjects`. If `is_benign`, a more favorable value was simulated instead of the
+/// scenario's.
 pub(super) fn message(assumed: &Assumed, subjects: &[&String], is_benign: bool) -> String {
     let kind = if matches!(assumed.topic, Topic::NodeCount | Topic::NodeSize) { "node pool" } else { "workload" };
     let (names, first) = (names(kind, subjects), value(assumed, 0));
@@ -98,7 +99,7 @@ pub(super) fn harm(outcome: &Outcome, affected: &[String]) -> String {
     }
 }
 
-/// The option that sets the real value for `subject`.
+/// The command-line option that sets the real value for `subject`.
 pub(super) fn option(topic: Topic, subject: &str) -> String {
     let clients = || subject.replacen('/', ".traffic.", 1);
     match topic {
