@@ -1,7 +1,7 @@
-//! The one table of fixes, by cause. Findings and `check` print its entries, and `advise` tests them.
+//! The table of fixes, by root cause. Findings and `check` print its entries, and `advise` tests them.
 //!
-//! Remedies follow standard practice rather than what merely passes the simulation. For example, a single replica gets a
-//! second one, although a long enough preStop sleep would often outlast the start of its replacement.
+//! Remedies follow standard practice rather than what merely passes the simulation. For example, a single replica gets
+//! a second one, although a long enough preStop sleep would often outlast the start of its replacement.
 
 mod cause;
 pub(super) mod change;
@@ -19,7 +19,7 @@ use crate::world::ids::AppId;
 use crate::world::spec::Keeper;
 use cluster::Tuning;
 
-/// What to do about a cause.
+/// The changes and manual steps that address a root cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Remedy {
     /// Standard practice, which is worth applying even where one simulation does not need it.
@@ -56,7 +56,7 @@ impl Remedy {
         Remedy { manual: text.into(), ..Remedy::default() }
     }
 
-    /// The first thing to do, without a final full stop.
+    /// Describes the first fix to try, without a final full stop.
     pub(super) fn summary(&self) -> String {
         let first = Some(&self.standard).filter(|changes| !changes.is_empty()).or(self.alternatives.first());
         first.map_or_else(|| self.manual.clone(), summary)
@@ -94,17 +94,7 @@ impl Survey<'_> {
             Cause::SingleReplica | Cause::PdbAllowsNone if self.is_inherent(app, cause) => self.obstacle(app, cause),
             Cause::SingleReplica => protect("run two replicas on different nodes, with a PodDisruptionBudget"),
             Cause::PdbAllowsNone => self.relaxed_pdb(app),
-            // Without a scale subresource, only an integer minAvailable works.
-            Cause::NoPdb if self.app(app).keeper != Keeper::Controller => {
-                let least = self.app(app).replicas.saturating_sub(1);
-                Remedy::manual(format!("add a PodDisruptionBudget with minAvailable: {least}"))
-            }
-            Cause::NoPdb | Cause::WebhookDown => {
-                protect("keep a pod Ready with two or more replicas and a PodDisruptionBudget")
-                    .standard(self.replicas_and_pdb(app))
-                    .or_any(self.shared_pdbs(app))
-                    .or_any(self.tuning(Tuning::Pace))
-            }
+            Cause::NoPdb | Cause::WebhookDown => self.keep_one_ready(app, cause),
             Cause::SameNode => Remedy::manual("remove the pod affinity, and spread the pods across nodes")
                 .standard(self.spread(app))
                 .standard(self.protections(app)),
@@ -160,6 +150,20 @@ impl Survey<'_> {
             | Cause::UpgradeStopped
             | Cause::OtherInvariant => Remedy::manual(by_hand(cause)),
         }
+    }
+
+    /// For a workload whose pods are all evicted at the same time.
+    fn keep_one_ready(&self, app: AppId, cause: Cause) -> Remedy {
+        // Without a scale subresource, only an integer minAvailable works.
+        if cause == Cause::NoPdb && self.app(app).keeper != Keeper::Controller {
+            let least = self.app(app).replicas.saturating_sub(1);
+            return Remedy::manual(format!("add a PodDisruptionBudget with minAvailable: {least}"));
+        }
+        Remedy::manual("keep a pod Ready with two or more replicas and a PodDisruptionBudget")
+            .standard(self.protections(app))
+            .standard(self.replicas_and_pdb(app))
+            .or_any(self.shared_pdbs(app))
+            .or_any(self.tuning(Tuning::Pace))
     }
 }
 
