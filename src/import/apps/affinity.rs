@@ -26,14 +26,14 @@ const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 /// A pod affinity term or a topology spread constraint.
 struct Term<'a> {
     at: At<'a>,
-    /// Indices of the workloads whose pods it counts.
+    /// Indices of the workloads whose pods the term's label selector matches.
     apps: Vec<usize>,
     topology: &'a str,
-    /// The real topology key, if the input does not say which nodes have that label.
+    /// The original topology key, if it was replaced because the input does not show which nodes have that label.
     unknown_key: Option<&'a str>,
 }
 
-/// What resolving a selector needs to know about the input.
+/// Resolves the label selectors of affinity terms and spread constraints to workloads.
 struct Resolver<'r, 'a> {
     apps: &'r [App<'a>],
     labels: LabelIndex<'a>,
@@ -42,7 +42,7 @@ struct Resolver<'r, 'a> {
     inventory: &'r Inventory,
 }
 
-/// The topology keys of a pod's required rules.
+/// Returns the topology keys of a pod's required affinity terms and hard topology spread constraints.
 pub(in crate::import) fn topology_keys<'a>(pod: At<'a>) -> impl Iterator<Item = &'a str> {
     let terms = pod.list(AFFINITY).chain(pod.list(ANTI_AFFINITY)).chain(hard_constraints(pod));
     terms.filter_map(|term| term.text_at("topologyKey"))
@@ -109,7 +109,8 @@ impl<'a> Resolver<'_, 'a> {
         table
     }
 
-    /// The gap for a rule that needs enough topology domains, if the pods may have fewer than the invented nodes offer.
+    /// Returns a gap if the input has no Node labels and the real cluster may have fewer topology domains for this term
+    /// than the assumed nodes provide.
     fn unknown_domains(&self, app: &App<'a>, term: &Term<'a>) -> Option<Gap> {
         let is_alone = app.replicas.value < 2 && term.apps.iter().all(|index| self.apps[*index].name == app.name);
         if self.inventory.has_real_labels || app.shape == Shape::DaemonSet || app.replicas.value == 0 || is_alone {
@@ -143,8 +144,8 @@ impl<'a> Resolver<'_, 'a> {
         Term { at, apps: self.matching(app, at), topology, unknown_key }
     }
 
-    /// A term without a selector matches no pod. Without namespaces it applies to the pod's own.
-    /// Source: kubernetes `core/v1`, `PodAffinityTerm`.
+    /// Returns the indices of the workloads that a term matches. A term without a selector matches no pod, and one
+    /// without namespaces applies to the pod's own. Source: kubernetes `core/v1`, `PodAffinityTerm`.
     fn matching(&self, app: &App<'a>, at: At<'a>) -> Vec<usize> {
         let Some(selector) = at.key("labelSelector").map(Selector::of) else { return Vec::new() };
         let mut names: BTreeSet<&str> = at.list("namespaces").filter_map(At::text).collect();
@@ -194,7 +195,7 @@ impl<'a> Resolver<'_, 'a> {
     }
 }
 
-/// Whether the workload's node selector and node affinity may allow fewer zones than an invented node pool has.
+/// Whether the workload's node selector and node affinity may allow fewer zones than an assumed node pool has.
 fn is_limited_to_few_zones(app: &App<'_>) -> bool {
     let mut named = BTreeSet::new();
     for Selector { rules } in placement::terms_of(app) {
@@ -217,8 +218,8 @@ fn spread_shorthand(table: &mut Table, term: &Term<'_>) {
     }
 }
 
-/// Lists the host ports that more than one workload uses. With `hostNetwork`, every container port is a host port.
-/// Source: kubernetes `pkg/apis/core/v1/defaults.go`, `defaultHostNetworkPorts`.
+/// Sets `host_ports` to the host ports that more than one workload uses. With `hostNetwork`, every container port is a
+/// host port. Source: kubernetes `pkg/apis/core/v1/defaults.go`, `defaultHostNetworkPorts`.
 fn shared_host_ports(apps: &mut [App<'_>]) {
     let ports_of = |app: &App<'_>| -> BTreeMap<String, Spot> {
         let field = if app.pod.is_set("hostNetwork") { "containerPort" } else { "hostPort" };

@@ -28,12 +28,13 @@ pub(in crate::import) const GATE_LABELS: [&str; 2] =
 /// The draining timeout of a Classic ELB that enables draining without setting one, in seconds; AWS's default.
 const ELB_DRAINING: u64 = 300;
 
-/// The health check keys of `load_balancer`. The tables below name each one's source, in this order.
+/// The health check keys of `load_balancer`. The per-cloud arrays below name the matching settings in the same order.
 pub(in crate::import) const CHECK_KEYS: [&str; 4] = ["interval", "timeout", "unhealthy_threshold", "healthy_threshold"];
-/// Source: cloud-provider-aws `pkg/providers/v1/aws.go`.
+/// The health check annotations of an AWS Service. Source: cloud-provider-aws `pkg/providers/v1/aws.go`.
 pub(in crate::import) const AWS_CHECKS: [&str; 4] =
     ["healthcheck-interval", "healthcheck-timeout", "healthcheck-unhealthy-threshold", "healthcheck-healthy-threshold"];
-/// Source: aws-load-balancer-controller `docs/guide/ingress/annotations.md`.
+/// The health check annotations of an ALB Ingress. Source: aws-load-balancer-controller
+/// `docs/guide/ingress/annotations.md`.
 pub(in crate::import) const ALB_CHECKS: [&str; 4] = [
     "healthcheck-interval-seconds",
     "healthcheck-timeout-seconds",
@@ -44,7 +45,7 @@ pub(in crate::import) const ALB_CHECKS: [&str; 4] = [
 pub(in crate::import) const GOOGLE_CHECKS: [&str; 4] =
     ["checkIntervalSec", "timeoutSec", "unhealthyThreshold", "healthyThreshold"];
 
-/// What a load balancer sends requests to, from the least to the most demanding for a terminating pod.
+/// The target type of a load balancer, ordered by how likely it is to send requests to a terminating pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Targets {
     Unknown,
@@ -57,9 +58,9 @@ enum Targets {
 pub(super) struct Balancer {
     preset: &'static str,
     targets: Targets,
-    /// The object that asks for it.
+    /// The location of the Service or route that creates the load balancer.
     spot: Spot,
-    /// Its rows of the workload's table.
+    /// The rows that the load balancer adds to the workload's table.
     table: Table,
 }
 
@@ -72,7 +73,7 @@ impl Balancer {
         Balancer { preset, targets, spot, table }
     }
 
-    /// A load balancer of an unknown kind, which is assumed for `reason`.
+    /// Creates a load balancer of unknown type, which is assumed to exist for `reason`.
     pub(super) fn generic(reason: &str, spot: Spot) -> Balancer {
         Balancer::new("generic", Targets::Unknown, Origin::guess(reason), spot)
     }
@@ -102,7 +103,8 @@ impl Balancer {
         balancer
     }
 
-    /// Sources: cloud-provider-aws `pkg/providers/v1/aws.go`; aws-load-balancer-controller `pkg/service`.
+    /// The Classic ELB or NLB of a Service. Sources: cloud-provider-aws `pkg/providers/v1/aws.go`;
+    /// aws-load-balancer-controller `pkg/service`.
     fn aws(service: &Service<'_>, cloud: Known<Cloud>, spot: Spot) -> Balancer {
         let find = |name: &str| annotation(&service.object, AWS, name);
         let (class, kind) = (service.object.at.get("spec.loadBalancerClass"), find("type"));
@@ -119,7 +121,8 @@ impl Balancer {
         };
         let origin = class.or(kind).map_or(cloud.origin, |at| Origin::Taken(at.spot()));
         let mut balancer = Balancer::new(preset, targets, origin, spot);
-        // The presets with nodes as targets have the health checks of the cloud provider, not of the controller.
+        // The presets with node targets use the cloud provider's health check defaults, which differ from those of the
+        // AWS Load Balancer Controller.
         match preset {
             "nlb" if by_controller => balancer.set("interval", seconds(10), spot),
             "nlb-local" if by_controller => balancer.set("timeout", seconds(6), spot),
@@ -173,7 +176,7 @@ impl Balancer {
         self.table.taken(&key, value, spot);
     }
 
-    /// Sets `key` to a whole number within the range that a scenario allows, or reports the value as invalid.
+    /// Sets `key` to an integer within the range that a scenario allows, or reports the value as invalid.
     fn set_number(&mut self, key: &str, text: Option<&str>, spot: Spot) {
         let number = text.and_then(|text| text.trim().parse::<u32>().ok()).map(u64::from);
         let value = match key {
@@ -187,7 +190,7 @@ impl Balancer {
         }
     }
 
-    /// `values` are in the order of [`CHECK_KEYS`].
+    /// Sets the health check settings. `values` are in the order of [`CHECK_KEYS`].
     fn checks(&mut self, values: [Option<At<'_>>; 4]) {
         for (key, at) in CHECK_KEYS.into_iter().zip(values).filter_map(|(key, at)| Some((key, at?))) {
             self.set_number(key, at.text(), at.spot());
@@ -200,7 +203,8 @@ impl Balancer {
         }
     }
 
-    /// Source: aws-load-balancer-controller `docs/guide/service/annotations.md`, `target-group-attributes`.
+    /// Applies the `target-group-attributes` annotation. Source: aws-load-balancer-controller
+    /// `docs/guide/service/annotations.md`.
     fn target_group(&mut self, attributes: Option<At<'_>>) {
         let Some((text, spot)) = attributes.and_then(|at| Some((at.text()?, at.spot()))) else { return };
         for (name, value) in text.split(',').filter_map(|attribute| attribute.split_once('=')) {
@@ -224,7 +228,7 @@ impl Balancer {
     }
 }
 
-/// Gives a workload the most demanding of its load balancers; a scenario has one for each workload.
+/// Writes a workload's load balancer. A scenario allows only one, so this picks the one most likely to drop requests.
 pub(super) fn rows(app: &mut App<'_>, balancers: &[Balancer], lookup: &Lookup<'_>) {
     let demands =
         |it: &&Balancer| std::cmp::Reverse((it.targets, it.table.has("load_balancer.external_traffic_policy")));

@@ -1,4 +1,4 @@
-//! PodDisruptionBudgets: those of one workload, those that span several, and those for an operator's pods.
+//! Imports PodDisruptionBudgets, whether they select one workload, several, or an operator's pods.
 
 use super::label_index::LabelIndex;
 use super::operated::is_meant;
@@ -15,7 +15,7 @@ use crate::import::sheet::{Origin, Table, quoted};
 const MIN_AVAILABLE: &str = "min_available";
 const MAX_UNAVAILABLE: &str = "max_unavailable";
 
-/// What a PodDisruptionBudget requires, as a key and value of a scenario.
+/// The `minAvailable` or `maxUnavailable` of a PodDisruptionBudget, as a key and value of a scenario.
 #[derive(Clone, Debug)]
 struct Rule {
     key: &'static str,
@@ -24,7 +24,7 @@ struct Rule {
 }
 
 impl Rule {
-    /// The error completes a sentence about the PodDisruptionBudget.
+    /// Reads the limit of a PodDisruptionBudget. The error text continues a sentence that starts with "it".
     fn of(budget: &Object<'_>) -> Result<Rule, &'static str> {
         let (key, at) = match (budget.at.get("spec.minAvailable"), budget.at.get("spec.maxUnavailable")) {
             (Some(_), Some(_)) => {
@@ -45,7 +45,8 @@ impl Rule {
         Ok(Rule { key, value, origin: Origin::Taken(at.spot()) })
     }
 
-    /// The rule for a whole workload that allows as many evictions as this one allows among `selected` of its pods.
+    /// Converts a limit that covers only `selected` pods of a workload into one that allows as many evictions from the
+    /// whole workload.
     fn for_part(self, selected: usize) -> Rule {
         match self.value.parse::<usize>() {
             Ok(least) if self.key == MIN_AVAILABLE => Rule {
@@ -98,7 +99,7 @@ fn namespace_gap(budget: &Object<'_>, apps: &[App<'_>]) -> Option<Gap> {
     Some(Gap::of(Topic::Field("namespace"), budget, message, "set `metadata.namespace` on both objects"))
 }
 
-/// The rule that stands for a PodDisruptionBudget in the scenario, or the gap if none can.
+/// Returns the limit to simulate for a PodDisruptionBudget, or a gap if it cannot be simulated.
 fn simulated_rule(budget: &Object<'_>, chosen: &[(usize, Selection)], apps: &[App<'_>]) -> Result<Rule, Gap> {
     let gap = |field, problem: &str, fix| {
         Gap::of(Topic::Field(field), budget, format!("{} is not simulated: it {problem}", budget.title()), fix)
@@ -106,7 +107,7 @@ fn simulated_rule(budget: &Object<'_>, chosen: &[(usize, Selection)], apps: &[Ap
     let rule = Rule::of(budget)
         .map_err(|problem| gap("minAvailable", problem, "set exactly one of minAvailable and maxUnavailable"))?;
     match chosen {
-        // An operator relabels its pods during a drain, and a scenario cannot give part of a workload its own budget.
+        // An operator may relabel its pods during a drain, and a scenario cannot give part of a workload its own PDB.
         [(index, Selection::Some(count))] if budget.owner().is_none() && !apps[*index].table.has("pdb") => {
             Ok(rule.for_part(*count))
         }

@@ -8,7 +8,7 @@ use super::services::Service;
 use super::{App, live, roles};
 use crate::import::node::At;
 
-/// The indexes of each calling workload and the workload that it calls.
+/// Returns the pairs of workload indices `(caller, callee)`.
 pub(super) fn calls(apps: &[App<'_>], services: &[Service<'_>], lookup: &Lookup<'_>) -> BTreeSet<(usize, usize)> {
     let mut found = BTreeSet::new();
     let by_name: BTreeMap<_, _> = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect();
@@ -59,8 +59,8 @@ fn configuration<'a>(app: &App<'a>, lookup: &Lookup<'a>) -> Vec<(&'a str, &'a st
     all
 }
 
-/// Whether a text names a Service as a host: with one of its ports, as a URL, with its namespace, or alone in a variable
-/// that is called after an address. `redis` alone may be a kind of cache as well.
+/// Whether `text` uses the Service's name as a host: with one of its ports, in a URL, with its namespace, or as the
+/// whole value of a variable with a name such as `DB_HOST`. A bare `redis` elsewhere may only be a cache type.
 fn names(variable: &str, text: &str, namespace: &str, service: &Service<'_>) -> bool {
     let (name, own) = (service.object.name, service.object.namespace);
     let part = |c: char| c.is_ascii_alphanumeric() || c == '-';

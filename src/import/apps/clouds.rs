@@ -1,4 +1,4 @@
-//! The cloud provider that implements a cluster's load balancers.
+//! Detects the cloud provider that implements a cluster's load balancers.
 
 use super::lookup::Lookup;
 use crate::import::node::At;
@@ -27,7 +27,7 @@ const NODE_LABELS: [(&str, Cloud); 3] = [
 const STRATEGIES: [(&str, Cloud); 3] =
     [("eks-auto", Cloud::AwsAutoMode), ("gke-", Cloud::Google), ("aks-", Cloud::Azure)];
 
-/// The cloud that the input names, or else the one that `--strategy` implies.
+/// Returns the cloud provider that the input names, or else the one that `--strategy` implies.
 pub(in crate::import) fn detect(lookup: &Lookup<'_>, strategy: Option<&str>) -> Option<Known<Cloud>> {
     let of_kops = |cluster: Object<'_>| {
         let at = cluster.at.get("spec.cloudProvider")?;

@@ -1,4 +1,4 @@
-//! Custom resources that ask an operator for pods which are not in the input.
+//! Reports custom resources for which an operator runs pods that are not in the input.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,14 +8,14 @@ use crate::import::kinds::Kind;
 use crate::import::node::At;
 use crate::import::objects::Object;
 
-/// Fields in which operators take a number of pods.
+/// Fields that operators use for a pod count.
 const COUNTS: [&str; 6] = ["instances", "members", "nodeCount", "replicaCount", "replicas", "replicasPerShard"];
-/// Fields in which operators take a pod template, or a list of groups of pods.
+/// Fields that operators use for a pod template or a list of pod groups.
 const TEMPLATES: [&str; 4] = ["nodeSets", "podSpec", "podTemplate", "podTemplateSpec"];
-/// How many keys below `spec` are searched; an estimate. `template.spec.containers` is within reach, but the patterns
-/// of policy engines, which also mention containers, are not.
+/// How many levels below `spec` are searched; an estimate. This reaches `template.spec.containers`, but not the
+/// patterns of policy engines, which also mention containers.
 const DEPTH: usize = 3;
-/// API groups in which replicas are machines.
+/// API groups in which `replicas` counts nodes instead of pods.
 const MACHINE_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
 
 /// A gap for each unknown custom resource that declares pods and owns no imported workload.
@@ -36,12 +36,13 @@ pub(in crate::import) fn gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<G
     objects.iter().filter(is_unknown).filter(|object| !owners.contains(&Key::of(object))).filter_map(gap).collect()
 }
 
-/// Flagger scales its target to zero, and creates the Deployment and the Services that serve instead.
+/// Whether the object is a Flagger Canary. Flagger scales its target to zero, and creates its own Deployment and
+/// Services to replace it.
 fn is_flagger_canary(object: &Object<'_>) -> bool {
     object.group() == "flagger.app" && object.word == "Canary"
 }
 
-/// The field below `at` that asks for at least one pod.
+/// Finds a field at most `depth` levels below `at` that declares at least one pod.
 fn declaration(at: At<'_>, depth: usize) -> Option<At<'_>> {
     let depth = depth.checked_sub(1)?;
     let mut fields = at.entries().chain(at.items().flat_map(At::entries));

@@ -1,5 +1,5 @@
-//! The clients of each workload and the path that their requests take. No input gives request rates, so every client
-//! group is an assumption.
+//! Gives each workload its simulated clients and the path that their requests take. Manifests do not specify request
+//! rates, so every client group is an assumption.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,11 @@ use crate::import::naming::Names;
 use crate::import::objects::Object;
 use crate::import::sheet::{Known, Table, quoted};
 
-/// The rate of a client group, in requests per second; an estimate. Time at risk does not depend on it.
+/// The assumed rate of a client group, in requests per second. The time at risk of dropping requests does not depend on
+/// it.
 pub(in crate::import) const RPS: u32 = 10;
 
-/// The input, and the cloud that it runs in.
+/// The input objects, and the cloud provider that the cluster runs on.
 pub(in crate::import) struct Context<'c, 'a> {
     pub(in crate::import) objects: &'c [Object<'a>],
     pub(in crate::import) lookup: &'c Lookup<'a>,
@@ -32,11 +33,11 @@ struct Entries {
     external: Option<u32>,
     /// The rate of external clients that come through a proxy, by the proxy's name.
     proxied: BTreeMap<String, u32>,
-    /// The names of the workloads that call it.
+    /// The names of the workloads that call this one.
     callers: Vec<String>,
-    /// The rate of clients inside the cluster that stand for unknown callers.
+    /// The rate of the in-cluster clients that represent unknown callers.
     internal: Option<u32>,
-    /// Set if it proxies requests to other workloads, whose clients are then also its own.
+    /// Set if the workload is an ingress controller or gateway, so that other workloads' requests pass through it.
     router: Option<Router>,
 }
 
@@ -55,7 +56,7 @@ impl Entries {
     }
 }
 
-/// Gives the workloads their load balancers, routers and clients. Returns whether the `clients` node pool is needed.
+/// Sets each workload's load balancer, `router` and clients. Returns whether the `clients` node pool is needed.
 pub(in crate::import) fn rows<'a>(
     apps: &mut [App<'a>],
     services: &[Service<'a>],
@@ -74,7 +75,8 @@ pub(in crate::import) fn rows<'a>(
     let pairs = || services.iter().flat_map(|service| service.apps.iter().map(move |index| (service, *index)));
     let served: Vec<_> =
         pairs().filter(|(service, index)| roles::exemption(&apps[*index], service).is_none()).collect();
-    // Each kind of Service adds clients only where the more public kinds have added none.
+    // A NodePort Service adds clients only to a workload without external ones, and a ClusterIP Service only to a
+    // workload without any.
     for kind in ["LoadBalancer", "NodePort", "ClusterIP"] {
         for &(service, index) in served.iter().filter(|(service, _)| service.kind() == kind) {
             let own = &mut entries[index];
@@ -118,7 +120,7 @@ fn follow(route: &Route<'_, '_>, apps: &[App<'_>], lookup: &Lookup<'_>, entries:
     }
 }
 
-/// Workloads behind one Service share its requests.
+/// Returns the request rate of each workload behind a Service, which splits its requests evenly.
 fn share(service: &Service<'_>) -> u32 {
     (RPS / service.apps.len().max(1) as u32).max(1)
 }

@@ -40,10 +40,10 @@ impl<'a> HookEvents<'a> {
         HookEvents { stops }
     }
 
-    /// The latest Event that shows the hook of `container` failing.
+    /// Returns the latest Event that shows the preStop hook of `container` failing.
     ///
-    /// A working hook also fails when its pod is deleted with a short grace period. Failures are therefore disregarded
-    /// if the hook has succeeded since, and for most pods.
+    /// A working hook also fails when its pod is deleted with a short grace period. Failures are therefore ignored if
+    /// the hook succeeded for most pods, and at least once after the last failure.
     pub(super) fn failure(&self, app: &App<'_>, container: At<'_>, lookup: &Lookup<'_>) -> Option<At<'a>> {
         let name = container.text_at("name");
         let concerns = |stop: &&Stop<'_>| {
@@ -60,7 +60,7 @@ impl<'a> HookEvents<'a> {
     }
 }
 
-/// Reads an Event of the core API or of `events.k8s.io`.
+/// Reads a container stop from an Event of the core API or of `events.k8s.io`.
 fn stop<'a>(event: &Object<'a>) -> Option<Stop<'a>> {
     let reason = event.at.key("reason")?;
     let failed = match reason.text()? {
@@ -92,7 +92,7 @@ fn is_pod_of(app: &App<'_>, pod: &str) -> bool {
     }
 }
 
-/// Whether the pod came from a ReplicaSet whose hook has been changed since.
+/// Whether the pod came from a ReplicaSet whose preStop hook differs from the current one.
 fn had_other_hook(app: &App<'_>, pod: &str, container: At<'_>, lookup: &Lookup<'_>) -> bool {
     let set = pod.rsplit_once('-').and_then(|(set, _)| lookup.get("ReplicaSet", app.object.namespace, set));
     let containers = set.into_iter().flat_map(|set| set.at.list("spec.template.spec.containers"));

@@ -5,11 +5,11 @@ use crate::import::node::At;
 /// The effect of a preStop hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::import) enum Hook {
-    /// It sleeps while the container keeps serving. `native` is the kubelet's own `sleep` action.
+    /// The hook sleeps while the container keeps serving. `native` means the kubelet's own `sleep` action.
     Sleeps { millis: u64, native: bool },
-    /// It runs something whose duration the manifest does not show.
+    /// The hook runs something whose duration the manifest does not show.
     Estimated { millis: u64, reason: &'static str },
-    /// It fails or stops the server at once. `reason` completes the sentence "the preStop hook ...".
+    /// The hook fails or stops the server immediately. `reason` completes the sentence "the preStop hook ...".
     NoDelay { reason: &'static str },
 }
 
@@ -29,11 +29,11 @@ const ONE_REQUEST: Hook =
     Hook::Estimated { millis: 1_000, reason: "estimated time for a preStop hook that sends one request" };
 
 pub(super) const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
-/// Words that run the rest of their command.
+/// Commands that only run their arguments as another command.
 const WRAPPERS: [&str; 8] = ["exec", "command", "env", "busybox", "nohup", "sudo", "time", "{"];
 /// Shell keywords that introduce a command which may run any number of times.
 const KEYWORDS: [&str; 8] = ["if", "then", "else", "elif", "while", "until", "do", "!"];
-/// Commands that return at once.
+/// Commands that return immediately.
 const INSTANT: [&str; 13] =
     ["echo", "printf", "touch", "rm", "true", ":", "set", "cd", "exit", "wait", "fi", "done", "}"];
 
@@ -61,7 +61,7 @@ pub(in crate::import) fn hook(at: At<'_>) -> Hook {
     }
 }
 
-/// Whether a hook does nothing but wait, so that a longer wait can take its place.
+/// Whether a preStop hook only sleeps, so that it can be replaced with a longer sleep.
 pub(in crate::import) fn only_waits(at: At<'_>) -> bool {
     let is_wait = |word: &str| {
         let program = base_name(word);
@@ -72,20 +72,20 @@ pub(in crate::import) fn only_waits(at: At<'_>) -> bool {
     waits || at.get("sleep").is_some()
 }
 
-/// What one command of a hook does.
+/// The effect of one command in a preStop hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     /// Sleeps for this many milliseconds.
     Sleep(u64),
-    /// Takes a time that must be estimated.
+    /// Does work whose duration must be estimated.
     Work(Hook),
     /// Makes the server stop accepting connections.
     Stop,
-    /// Returns at once.
+    /// Returns immediately.
     Instant,
 }
 
-/// Only the time before the server is stopped counts.
+/// Combines the steps of a preStop hook. Only the time before the server is stopped counts.
 fn effect(steps: &[Step]) -> Hook {
     let serving = steps.iter().take_while(|step| **step != Step::Stop);
     let (mut slept, mut work) = (0_u64, None);
@@ -109,7 +109,7 @@ pub(in crate::import) fn runs_script(program: &str, flag: &str) -> bool {
     SHELLS.contains(&base_name(program)) && flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c')
 }
 
-/// The steps of an argument vector. A shell runs only the first argument after `-c`.
+/// Splits an exec command into steps. A shell runs only the first argument after `-c`.
 fn steps(command: &[&str]) -> Vec<Step> {
     let command = without(command, &WRAPPERS);
     match command.iter().position(|flag| runs_script(command[0], flag)) {
@@ -120,7 +120,7 @@ fn steps(command: &[&str]) -> Vec<Step> {
     }
 }
 
-/// The steps of a shell script. Quoting is ignored.
+/// Splits a shell script into steps. Quoting is ignored.
 fn script(text: &str) -> Vec<Step> {
     let text = text.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("&>", ">");
     let joins_jobs = text.split(|c: char| c.is_whitespace() || c == ';').any(|word| word == "wait");
@@ -177,7 +177,7 @@ fn library_sleep(command: &[&str]) -> Option<u64> {
     command.iter().find_map(|word| sleep_millis(word.split_once("sleep(")?.1.split(')').next()?))
 }
 
-/// An operand of sleep(1) in milliseconds.
+/// Parses an operand of sleep(1), such as `5` or `1m`, into milliseconds.
 fn sleep_millis(operand: &str) -> Option<u64> {
     let units = [('s', 1e3), ('m', 60e3), ('h', 3_600e3)];
     let with_unit = units.into_iter().find_map(|(unit, millis)| Some((operand.strip_suffix(unit)?, millis)));

@@ -6,7 +6,7 @@ use super::App;
 use crate::config::selector::{Rule, Selector, Test};
 use crate::import::kinds::Kind;
 
-/// The indices of workloads, by namespace.
+/// Workload indices by namespace and pod label.
 #[derive(Debug)]
 pub(super) struct LabelIndex<'a> {
     namespaces: BTreeMap<&'a str, Namespace<'a>>,
@@ -15,9 +15,9 @@ pub(super) struct LabelIndex<'a> {
 #[derive(Debug, Default)]
 struct Namespace<'a> {
     all: Vec<usize>,
-    /// Custom resources, whose pods' labels are unknown.
+    /// The workloads that are custom resources, whose pod labels are unknown.
     operated: Vec<usize>,
-    /// By the key and value of each label of the pod template or of a live pod.
+    /// The workloads by the key and value of each label on their pod template or live pods.
     labelled: BTreeMap<&'a str, BTreeMap<&'a str, Vec<usize>>>,
 }
 
@@ -36,7 +36,7 @@ impl<'a> LabelIndex<'a> {
         LabelIndex { namespaces }
     }
 
-    /// The workloads of a namespace, in ascending order.
+    /// Returns the indices of the workloads in a namespace, in ascending order.
     pub(super) fn all(&self, namespace: &str) -> &[usize] {
         self.namespaces.get(namespace).map_or(&[], |namespace| &namespace.all)
     }

@@ -25,7 +25,7 @@ fn items<'a>(range: &Object<'a>, kind: &'static str) -> impl Iterator<Item = At<
     range.at.list("spec.limits").filter(move |item| item.text_at("type") == Some(kind))
 }
 
-/// A container's amounts after the namespace's LimitRanges have filled in their defaults.
+/// A container's request and limit after the namespace's LimitRanges have filled in their defaults.
 pub(super) fn admitted(container: At<'_>, resource: &str, ranges: &[&Object<'_>]) -> Amounts {
     let default = |fields: &[&str]| {
         let mut all = ranges.iter().flat_map(|range| items(range, "Container"));
@@ -56,7 +56,7 @@ pub(super) fn rejects(range: &Object<'_>, ranges: &[&Object<'_>], pod: At<'_>) -
 fn violates(Amounts { request, limit }: Amounts, item: At<'_>, resource: &str) -> bool {
     let below = |min: u32| request.is_none_or(|request| request < min) || limit.is_some_and(|limit| limit < min);
     let above = |max: u32| limit.is_none_or(|limit| limit > max) || request.is_some_and(|request| request > max);
-    // As CPU, a ratio is read in thousandths.
+    // Parsing the ratio as a CPU quantity gives it in thousandths.
     let ratio = item.get("maxLimitRequestRatio").and_then(|at| at.key(resource)?.text()).and_then(millicores);
     let too_far_apart = |thousandths: u32| {
         let both = request.filter(|request| *request > 0).zip(limit);

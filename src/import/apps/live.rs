@@ -1,4 +1,4 @@
-//! The pods of a live dump as the initial state: where each runs, and whether it is Ready.
+//! Imports the pods of a live cluster as the initial state: the node of each pod, and whether it is Ready.
 
 use super::{App, Shape};
 use crate::import::inventory::Inventory;
@@ -6,7 +6,7 @@ use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::sheet::{list, quoted};
 
-/// The reasons for which a container waits while its pod starts normally.
+/// The `state.waiting.reason` values of a container whose pod is starting normally.
 const STARTING: [&str; 2] = ["ContainerCreating", "PodInitializing"];
 
 /// A pod's `state` in a scenario, from the healthiest to the least healthy.
@@ -41,7 +41,7 @@ impl InitialPod<'_> {
     }
 }
 
-/// Sets `pods`. `has_quota` says that a simulated ResourceQuota can account for pods that do not exist.
+/// Sets the workload's `pods` row. `has_quota` is true if a simulated ResourceQuota can explain missing pods.
 pub(in crate::import) fn rows(app: &mut App<'_>, inventory: &Inventory, has_quota: bool) {
     if app.shape == Shape::DaemonSet {
         return;
@@ -49,13 +49,13 @@ pub(in crate::import) fn rows(app: &mut App<'_>, inventory: &Inventory, has_quot
     let wanted = app.replicas.value as usize;
     let is_live = app.object.at.get("status.observedGeneration").is_some();
     let mut pods: Vec<InitialPod<'_>> = app.pods.iter().map(|pod| initial(pod, inventory)).collect();
-    // A pod that a live workload has failed to create is no help to its PodDisruptionBudget.
+    // Pods that a live workload failed to create must not count as healthy for its PodDisruptionBudget.
     let has_failed = is_live && !has_quota && !is_satisfied(app);
     let missing = InitialPod { node: None, state: if has_failed { State::NotStarting } else { State::Ready } };
     if let Some(by_ordinal) = by_ordinal(app, &pods, missing) {
         pods = by_ordinal;
     } else {
-        // During a rollout there are more pods than replicas.
+        // During a rollout there are more pods than replicas. Keep the healthiest.
         pods.sort_by_key(|pod| pod.state);
     }
     if pods.is_empty() && is_live {
@@ -80,8 +80,8 @@ pub(in crate::import) fn rows(app: &mut App<'_>, inventory: &Inventory, has_quot
     }
 }
 
-/// Whether a Deployment's controller had all the pods that it wanted, so that any further replicas were asked for later.
-/// Source: kubernetes `pkg/controller/deployment/sync.go`, `calculateStatus`.
+/// Whether the Deployment's status shows all its replicas as available, so that a higher `spec.replicas` must be a
+/// later change. Source: kubernetes `pkg/controller/deployment/sync.go`, `calculateStatus`.
 fn is_satisfied(app: &App<'_>) -> bool {
     let count = |field| app.object.at.key("status")?.count_at(field);
     app.object.word == "Deployment"
@@ -89,7 +89,7 @@ fn is_satisfied(app: &App<'_>) -> bool {
         && count("unavailableReplicas").is_none_or(|unavailable| unavailable == 0)
 }
 
-/// A StatefulSet's pods in the order of their ordinals, if they are all named after one.
+/// Orders a StatefulSet's pods by ordinal and fills holes with `missing`. `None` unless every name has a valid ordinal.
 fn by_ordinal<'a>(app: &App<'_>, pods: &[InitialPod<'a>], missing: InitialPod<'a>) -> Option<Vec<InitialPod<'a>>> {
     if app.shape != Shape::StatefulSet {
         return None;
@@ -122,7 +122,7 @@ fn initial<'a>(pod: &Object<'a>, inventory: &Inventory) -> InitialPod<'a> {
     InitialPod { node, state: state(pod) }
 }
 
-/// A pod that is on its way to becoming Ready in the normal way counts as Ready.
+/// Classifies a live pod. One that is still starting normally counts as Ready.
 fn state(pod: &Object<'_>) -> State {
     let is_false = |kind: &str| {
         let matches = |at: At<'_>| at.text_at("type") == Some(kind) && at.text_at("status") != Some("True");

@@ -20,19 +20,19 @@ impl<'a> Lookup<'a> {
         Lookup { by_kind }
     }
 
-    /// Every object of a kind, in the order of their names.
+    /// Iterates over all objects of a kind, ordered by name.
     pub(super) fn all<'s>(&'s self, kind: &str) -> impl Iterator<Item = Object<'a>> + use<'s, 'a> {
         self.by_kind.get(kind).into_iter().flat_map(BTreeMap::values).flatten().copied()
     }
 
-    /// A namespaced object.
+    /// Finds a namespaced object.
     pub(super) fn get(&self, kind: &str, namespace: &str, name: &str) -> Option<Object<'a>> {
         let named = self.by_kind.get(kind)?.get(name)?;
         let first = named.get(named.partition_point(|object| object.namespace < namespace))?;
         (first.namespace == namespace).then_some(*first)
     }
 
-    /// A cluster-scoped object.
+    /// Finds a cluster-scoped object.
     pub(in crate::import) fn global(&self, kind: &str, name: &str) -> Option<Object<'a>> {
         self.by_kind.get(kind)?.get(name)?.first().copied()
     }

@@ -1,4 +1,5 @@
-//! The proxy of a service mesh beside an app: all of the app's requests pass it, and end with the one that stops first.
+//! Imports the sidecar proxy of a service mesh. All requests pass through it, so they fail once either the proxy or the
+//! application stops.
 
 use super::hooks::hook;
 use super::lookup::Lookup;
@@ -12,19 +13,19 @@ use crate::import::yaml::documents;
 /// The pod annotation that overrides Istio's proxy configuration.
 pub(in crate::import) const ISTIO_CONFIG: &str = "proxy.istio.io/config";
 
-/// A mesh, and how its proxy is found.
+/// How to recognize a service mesh's sidecar proxy, and how that proxy shuts down.
 struct Mesh {
-    /// Name of the proxy's container.
+    /// The name of the proxy's container.
     proxy: &'static str,
-    /// Annotations and labels that ask for a proxy, a pod's own before those of its namespace.
+    /// The annotations and labels that enable injection, in order of precedence: the pod's, then the namespace's.
     marks: &'static [&'static str],
-    /// Annotations that ask for a native sidecar.
+    /// The annotations that make the proxy a native sidecar.
     native: &'static [&'static str],
-    /// The first minor of Kubernetes on which it is a native sidecar without being asked for.
+    /// The first Kubernetes minor version on which the proxy is a native sidecar by default.
     native_from: Option<u16>,
-    /// How long the proxy goes on accepting after SIGTERM, seconds.
+    /// How long the proxy keeps accepting connections after SIGTERM, in seconds.
     accepts: u64,
-    /// Annotation that has it wait in a preStop hook, seconds.
+    /// The annotation that makes the proxy wait in a preStop hook for a number of seconds.
     waits: Option<&'static str>,
 }
 
@@ -58,10 +59,10 @@ pub(in crate::import) fn is_proxy(container: &At<'_>) -> bool {
     MESHES.iter().any(|mesh| container.text_at("name") == Some(mesh.proxy))
 }
 
-/// Notes the proxy, of the pod itself or as its mesh will put it in.
+/// Sets `sidecar` if the pod spec contains a mesh proxy or the mesh will inject one.
 pub(in crate::import) fn rows<'a>(app: &mut App<'a>, lookup: &Lookup<'a>, version: Option<Version>) {
     let serves = matches!(app.shape, Shape::Deployment | Shape::StatefulSet | Shape::DaemonSet);
-    // A gateway is a proxy and nothing else, and the host's network has none.
+    // A mesh gateway consists only of the proxy, and pods on the host network get no sidecar.
     if !serves || app.containers().all(|container| is_proxy(&container)) || app.pod.is_set("hostNetwork") {
         return;
     }
@@ -81,7 +82,7 @@ fn value(native: bool, pre_stop: u64) -> String {
     }
 }
 
-/// One that stands in the pod, as in a live cluster's.
+/// Returns the `sidecar` value for a proxy that is already in the pod spec, as in a live pod.
 fn inside(app: &App<'_>, mesh: &Mesh) -> Option<(String, Origin)> {
     let proxy = app.containers().find(|container| container.text_at("name") == Some(mesh.proxy))?;
     let waits = proxy.get("lifecycle.preStop").map_or(0, |at| hook(at).millis().div_ceil(1000));
@@ -103,7 +104,7 @@ fn injection_mark<'a>(app: &App<'a>, lookup: &Lookup<'a>, mesh: &Mesh) -> Option
     (!matches!(word, "false" | "disabled")).then_some(mark)
 }
 
-/// A proxy that the mesh injects into each new pod.
+/// Returns the `sidecar` value for a proxy that the mesh injects into each new pod.
 fn injected<'a>(app: &App<'a>, lookup: &Lookup<'a>, mesh: &Mesh, version: Option<Version>) -> Option<(String, Origin)> {
     let mark = injection_mark(app, lookup, mesh)?;
     let by_version = || mesh.native_from.zip(version).is_some_and(|(from, version)| version.at_least(1, from));
@@ -128,16 +129,16 @@ fn istio_drain(app: &App<'_>) -> Option<u64> {
 
 /// The pod annotations that configure an injected proxy.
 pub(in crate::import) struct Injector {
-    /// Makes the proxy a native sidecar.
+    /// The annotation that makes the proxy a native sidecar.
     pub(in crate::import) native: &'static str,
-    /// Delays its shutdown by a number of seconds. `None` for Istio, which has [`ISTIO_CONFIG`].
+    /// The annotation that delays the proxy's shutdown, in seconds. `None` for Istio, which uses [`ISTIO_CONFIG`].
     pub(in crate::import) waits: Option<&'static str>,
 }
 
-/// `None` unless a mesh injects its proxy into the workload's pods.
+/// Returns the annotations that configure the injected proxy, or `None` if no mesh injects one.
 pub(in crate::import) fn injector<'a>(app: &App<'a>, lookup: &Lookup<'a>) -> Option<Injector> {
     let mesh = MESHES.iter().find(|mesh| inside(app, mesh).is_none() && injection_mark(app, lookup, mesh).is_some())?;
-    // The last name is the oldest, so most versions of the mesh know it.
+    // The last annotation is the oldest, so most versions of the mesh support it.
     let native = mesh.native.iter().find(|name| setting(app, lookup, name).is_some()).or(mesh.native.last())?;
     Some(Injector { native, waits: mesh.waits })
 }

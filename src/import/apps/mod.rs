@@ -1,4 +1,4 @@
-//! Workloads to apps: one file for each thing that an app's table says.
+//! Converts workloads into `[app.NAME]` tables. Each submodule handles one aspect, such as probes or volumes.
 
 pub(super) mod affinity;
 pub(super) mod balancers;
@@ -41,19 +41,19 @@ use super::objects::{Labels, Object};
 use super::selector::Selector;
 use super::sheet::{Known, Table};
 
-/// What runs an app's pods.
+/// The kind of controller that manages a workload's pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shape {
     Deployment,
     StatefulSet,
     DaemonSet,
     Job,
-    /// Nobody: a pod on its own.
+    /// A bare pod without a controller.
     Pod,
 }
 
 impl Shape {
-    /// The word in a scenario.
+    /// Returns the value of `kind` in a scenario.
     pub(super) const fn word(self) -> &'static str {
         match self {
             Shape::Deployment => "Deployment",
@@ -65,30 +65,30 @@ impl Shape {
     }
 }
 
-/// A workload on its way to be an app.
+/// A workload that is being converted into an `[app.NAME]` table.
 #[derive(Clone, Debug)]
 pub(super) struct App<'a> {
-    /// Its name in the scenario.
+    /// The workload's unique name in the scenario.
     pub(super) name: String,
-    /// The object that says so.
+    /// The Kubernetes object that defines the workload.
     pub(super) object: Object<'a>,
     pub(super) shape: Shape,
-    /// The pods' `spec`; of a custom resource its own.
+    /// The pod spec. For a custom resource, its own `spec`.
     pub(super) pod: At<'a>,
-    /// The pods' labels.
+    /// The labels of the workload's pods.
     pub(super) labels: Labels<'a>,
     pub(super) replicas: Known<u32>,
     /// The PodDisruptionBudget that selects its pods and no others.
     pub(super) budget: Option<Object<'a>>,
-    /// Its Pod objects in the input, without terminating and finished ones.
+    /// The workload's Pod objects in the input, except terminating and finished ones.
     pub(super) pods: Vec<Object<'a>>,
     pub(super) table: Table,
 }
 
 impl<'a> App<'a> {
-    /// Its containers, those that start first left out.
+    /// Iterates over the regular containers and native sidecars, but not the other init containers.
     pub(super) fn containers(&self) -> impl Iterator<Item = At<'a>> + Clone + use<'a> {
-        // From 1.29 an init container that always restarts runs beside the others.
+        // Since Kubernetes 1.29, an init container with `restartPolicy: Always` runs alongside the regular containers.
         let sidecar = |at: &At<'a>| at.text_at("restartPolicy") == Some("Always");
         self.pod.list("containers").chain(self.pod.list("initContainers").filter(sidecar))
     }
@@ -109,7 +109,7 @@ impl<'a> App<'a> {
         }
     }
 
-    /// Whether simulated requests reach its pods.
+    /// Whether the workload receives simulated requests, from its own clients or as a proxy.
     pub(super) fn has_clients(&self) -> bool {
         self.table.rows.iter().any(|row| row.key.starts_with("traffic.") || row.key == "router")
     }

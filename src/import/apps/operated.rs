@@ -1,5 +1,5 @@
-//! Pods that an operator makes of a custom resource: in the files stand the resource and a budget for pods that no
-//! object there has.
+//! Imports custom resources for which an operator creates pods, when the input has the resource (and perhaps a
+//! PodDisruptionBudget) but neither its pods nor their template.
 
 use super::{App, Shape};
 use crate::import::kinds::Kind;
@@ -7,10 +7,10 @@ use crate::import::objects::Object;
 use crate::import::selector::Selector;
 use crate::import::sheet::{Known, Table};
 
-/// Where operators have the number of pods.
+/// The fields that operators use for the pod count.
 const COUNTS: [&str; 5] = ["spec.replicas", "spec.instances", "spec.nodes", "spec.size", "spec.nodeCount"];
 
-/// What a resource has that an operator makes pods of: a size, a disk or an image.
+/// `spec` fields that suggest that an operator creates pods for a resource: requests, storage, an image or a template.
 const MARKS: [&str; 13] = [
     "resources",
     "storage",
@@ -27,7 +27,7 @@ const MARKS: [&str; 13] = [
     "template",
 ];
 
-/// Whether an operator runs as many pods for it as it says.
+/// Whether the object is a custom resource with a pod count and pod-related fields.
 pub(in crate::import) fn is_pods(object: &Object<'_>) -> bool {
     let spec = object.at.key("spec");
     object.kind == Kind::Other
@@ -40,7 +40,7 @@ fn count(object: &Object<'_>) -> Option<Known<u32>> {
     counts.filter_map(|at| Some(Known::taken(u32::try_from(at.whole()?).ok()?, at.spot()))).next()
 }
 
-/// Custom resources whose pods no object in the files has: neither live pods nor a workload that they own.
+/// Creates a workload for each custom resource that declares pods but owns no live pod or workload in the input.
 pub(in crate::import) fn operated<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> Vec<App<'a>> {
     let is_run = |object: &&Object<'a>| {
         let of_it = |app: &App<'_>| {
@@ -67,7 +67,8 @@ pub(in crate::import) fn operated<'a>(objects: &[Object<'a>], apps: &[App<'a>]) 
     objects.iter().filter(|object| is_pods(object) && !is_run(object)).filter_map(app).collect()
 }
 
-/// Whether a budget means the pods of a resource: one of its labels has the resource's name, alone or behind its kind.
+/// Whether a PodDisruptionBudget's selector appears to target a custom resource's pods: it mentions the resource's
+/// kind, and one of its values is the resource's name or ends with it.
 pub(in crate::import) fn is_meant(selector: &Selector, app: &App<'_>) -> bool {
     let (kind, name) = (app.object.word.to_lowercase(), app.object.name);
     let named = selector.values().any(|value| value == name || value.ends_with(&format!("-{name}")));

@@ -28,7 +28,8 @@ pub(in crate::import) fn rows(app: &mut App<'_>, inventory: &Inventory) {
     }
 }
 
-/// The alternatives of which a node must match one. Empty if every node matches.
+/// Combines `nodeSelector` and required node affinity into selectors of which a node must match one. Empty if every
+/// node matches.
 pub(in crate::import) fn node_terms(pod: At<'_>) -> Vec<Selector> {
     let labels = Selector::plain(pod.key("nodeSelector"));
     let term = |term: At<'_>| {
@@ -43,13 +44,13 @@ pub(in crate::import) fn node_terms(pod: At<'_>) -> Vec<Selector> {
     terms
 }
 
-/// The alternatives for a workload, without the node that the DaemonSet controller adds to each live pod.
+/// Returns a workload's node selector terms, without the node name that the DaemonSet controller adds to each live pod.
 pub(in crate::import) fn terms_of(app: &App<'_>) -> Vec<Selector> {
     let is_daemon_pod = app.object.kind == Kind::Pod && app.shape == Shape::DaemonSet;
     node_terms(app.pod).into_iter().map(|term| term.without(|key| is_daemon_pod && key == NODE_NAME)).collect()
 }
 
-/// Labels that a selector may name although they rarely exclude a node.
+/// Whether the key is an OS or architecture label. Selectors on those rarely exclude a node.
 fn is_common(key: &str) -> bool {
     matches!(key, "kubernetes.io/os" | "kubernetes.io/arch" | "beta.kubernetes.io/os" | "beta.kubernetes.io/arch")
 }
@@ -95,7 +96,8 @@ fn node_selector(app: &mut App<'_>, pinned: Option<At<'_>>, tolerations: &[Toler
     }
 }
 
-/// The pods' tolerations, except those with a time limit on a node condition. A pod with `nodeName` bypasses the scheduler.
+/// Returns the pods' tolerations, except `NoExecute` ones with `tolerationSeconds`. A pod with `nodeName` bypasses the
+/// scheduler, so it tolerates every `NoSchedule` taint.
 fn tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
     let text = |at: At<'_>, key: &str| at.text_at(key).filter(|text| !text.is_empty()).map(str::to_owned);
     let is_temporary = |at: &At<'_>| at.key("tolerationSeconds").is_some() && at.text_at("effect") == Some("NoExecute");
@@ -108,7 +110,8 @@ fn tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
     all
 }
 
-/// Whether tolerations make a difference in this cluster. DaemonSets tolerate node conditions anyway.
+/// Whether the tolerations match a taint in this cluster or a node condition taint. DaemonSets tolerate the latter
+/// anyway.
 fn matter(tolerations: &[Toleration], shape: Shape, inventory: &Inventory) -> bool {
     let conditions = [
         Taint::new("node.kubernetes.io/unschedulable", "NoSchedule"),

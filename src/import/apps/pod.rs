@@ -1,4 +1,4 @@
-//! A pod's requests, host network and priority.
+//! Imports a pod's resource requests, host networking and priority.
 
 use super::lookup::Lookup;
 use super::{App, Shape, mesh, requests};
@@ -33,7 +33,8 @@ fn network(app: &mut App<'_>) {
     }
 }
 
-/// Classes of the system. Source: kubernetes `pkg/apis/scheduling/types.go`.
+/// Sets the pods' priority and preemption policy. Source of the system classes: kubernetes
+/// `pkg/apis/scheduling/types.go`.
 fn priority(app: &mut App<'_>, lookup: &Lookup<'_>) {
     let classes = || lookup.all("PriorityClass").filter(|object| object.kind == Kind::PriorityClass);
     let value = |class: &Object<'_>| class.at.get("value").and_then(At::whole).unwrap_or(0);

@@ -1,4 +1,4 @@
-//! A workload's probes, and the start-up time that they measured on its live pods.
+//! Imports a workload's probes, and measures its start-up time from its live pods.
 
 use super::{App, timestamp};
 use crate::import::gaps::{Gap, Topic};
@@ -6,8 +6,8 @@ use crate::import::node::{At, Spot};
 use crate::import::objects::Object;
 use crate::import::sheet::seconds;
 
-/// A pod that became Ready later than this after its container started, and later than its probes allow for, is taken
-/// to have recovered from a failure instead. In seconds; an estimate.
+/// The longest start-up that is measured, in seconds beyond what the probes allow; an estimate. A pod that became Ready
+/// later is assumed to have recovered from a failure.
 const LONGEST_START_UP: u64 = 600;
 /// The default of a scenario's `start_up`; an estimate for a small web server.
 const ASSUMED_START_UP: &str = "{ uniform = [\"500ms\", \"2s\"] }";
@@ -23,13 +23,13 @@ struct Probe<'a> {
 }
 
 impl<'a> Probe<'a> {
-    /// A pod is Ready once all its containers are, so the slowest probe of a kind stands for the pod.
+    /// Returns the slowest probe named `field` among the containers. A pod is Ready only once all its containers are.
     fn slowest(app: &App<'a>, field: &str) -> Option<Probe<'a>> {
         let probes = app.containers().filter_map(|container| container.key(field)).map(Probe::new);
         probes.max_by_key(|probe| probe.initial_delay + probe.period * probe.successes)
     }
 
-    /// Source of the defaults: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_Probe`.
+    /// Reads a probe. Source of the defaults: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_Probe`.
     fn new(at: At<'a>) -> Probe<'a> {
         let number = |field, default| given(at, field).unwrap_or(default).min(i32::MAX as u64);
         Probe {
@@ -62,7 +62,7 @@ impl<'a> Probe<'a> {
     }
 }
 
-/// A field of a probe. Zero stands for the default.
+/// Reads a numeric field of a probe. Zero means the default, so it gives `None`.
 fn given(probe: At<'_>, field: &str) -> Option<u64> {
     probe.count_at(field).filter(|count| *count > 0)
 }
@@ -86,7 +86,8 @@ pub(in crate::import) fn rows(app: &mut App<'_>) {
     let restarts = if startup.is_some() { "startup" } else { "liveness" };
     for (key, probe) in [("readiness", readiness), ("liveness", liveness), ("startup", startup)] {
         let Some(probe) = probe else { continue };
-        // A simulated container fails every probe until it serves. The real one survived its slow start.
+        // A simulated container fails every probe until it serves, but the real one survived its slow start. Delay the
+        // probe so that it does not kill the container.
         match measured.filter(|start_up| key == restarts && start_up.most > probe.patience()) {
             Some(start_up) => app.table.guessed(
                 key,
@@ -137,7 +138,8 @@ fn undefined_port(app: &App<'_>) -> Option<Gap> {
     Some(Gap::of(Topic::Field("port"), &app.object, message, fix).at(port.spot()))
 }
 
-/// The start-up time of the median live pod. Without a probe, a pod is Ready before it serves and shows nothing.
+/// Estimates the start-up time from the median live pod. `None` without a readiness or startup probe, because the pod
+/// is then Ready before it serves.
 fn measure(pods: &[Object<'_>], readiness: Option<Probe<'_>>, startup: Option<Probe<'_>>) -> Option<StartUp> {
     let last = readiness.or(startup)?;
     let allowed = last.initial_delay + startup.map_or(0, Probe::patience);

@@ -1,4 +1,4 @@
-//! Pod annotations that restrict Karpenter, the cluster autoscaler and GKE Autopilot.
+//! Imports the pod annotations that restrict evictions by Karpenter, the cluster autoscaler and GKE Autopilot.
 
 use super::App;
 use crate::config::quantity::span;

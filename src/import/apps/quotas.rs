@@ -1,4 +1,4 @@
-//! Admission that rejects new pods: ResourceQuotas, and LimitRanges that a pod template violates.
+//! Imports the admission rules that reject new pods: ResourceQuotas, and LimitRanges that a pod template violates.
 
 use super::label_index::LabelIndex;
 use super::{App, limit_ranges};
@@ -9,18 +9,18 @@ use crate::import::objects::Object;
 use crate::import::quantity::{mebibytes, millicores};
 use crate::import::sheet::{Table, quoted};
 
-/// What a hard limit counts.
+/// The resource that a ResourceQuota's hard limit applies to.
 #[derive(Clone, Copy, Debug)]
 enum Counted {
     Pods,
-    /// `cpu` or `memory`, of the containers' requests.
+    /// The containers' requests for `cpu` or `memory`.
     Requests(&'static str),
-    /// `cpu` or `memory`, of the containers' limits.
+    /// The containers' limits for `cpu` or `memory`.
     Limits(&'static str),
 }
 
 impl Counted {
-    /// Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `podResources`.
+    /// Parses a key of `spec.hard`. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `podResources`.
     fn of(key: &str) -> Option<Counted> {
         match key {
             "pods" | "count/pods" => Some(Counted::Pods),
@@ -32,10 +32,10 @@ impl Counted {
         }
     }
 
-    /// A quantity in pods, millicores or MiB.
+    /// Parses a quantity into pods, millicores or MiB.
     fn amount(self, at: At<'_>) -> Option<u64> {
         match self {
-            // A count may have a suffix, such as `5k`; as CPU it is read in thousandths.
+            // A count may have a suffix, such as `5k`. Parsing it as a CPU quantity gives it in thousandths.
             Counted::Pods => at
                 .whole()
                 .and_then(|count| u64::try_from(count).ok())
@@ -45,8 +45,8 @@ impl Counted {
         }
     }
 
-    /// What one new pod of a workload uses. `None` if a container does not declare it, which a quota does not allow.
-    /// Source: the same file, `Constraints`.
+    /// Returns how much of the quota one new pod uses. `None` if a container does not declare the resource, which a
+    /// quota rejects. Source: kubernetes `pkg/quota/v1/evaluator/core/pods.go`, `Constraints`.
     fn used_by(self, app: &App<'_>, ranges: &[&Object<'_>]) -> Option<u64> {
         let containers = |resource| app.containers().map(move |it| limit_ranges::admitted(it, resource, ranges));
         match self {
@@ -92,7 +92,7 @@ struct Namespace<'n, 'a> {
 }
 
 impl Namespace<'_, '_> {
-    /// A limit of zero for the workloads whose new pods a LimitRange rejects.
+    /// Models a LimitRange as a quota of zero for the workloads whose new pods it rejects.
     fn limit_range(&self, range: &Object<'_>) -> Option<Table> {
         let rejected = self.apps.iter().filter(|app| limit_ranges::rejects(range, &self.ranges, app.pod));
         let name = format!("{}/{}", range.namespace, range.name);
@@ -108,7 +108,7 @@ impl Namespace<'_, '_> {
             let Some((counted, hard)) = Counted::of(key).and_then(|it| Some((it, it.amount(at)?))) else { continue };
             let used = quota.at.get("status.used").and_then(|used| counted.amount(used.key(key)?));
             if !is_scoped {
-                // A pod that does not declare what the quota counts is rejected, like one that exceeds it alone.
+                // A pod that does not declare the resource is rejected, so model it as exceeding the quota by itself.
                 let per_pod =
                     self.apps.iter().map(|app| (*app, counted.used_by(app, &self.ranges).unwrap_or(hard + 1)));
                 tables.extend(table(quota, &format!("{}/{} ({key})", quota.namespace, quota.name), hard, per_pod));

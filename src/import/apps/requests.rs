@@ -13,7 +13,7 @@ enum Resource {
 }
 
 impl Resource {
-    /// Its key, both in a manifest and in a scenario.
+    /// The resource's key, which is the same in a manifest and in a scenario.
     const fn key(self) -> &'static str {
         match self {
             Resource::Cpu => "cpu",
@@ -21,7 +21,7 @@ impl Resource {
         }
     }
 
-    /// Its amount in the resource list at `path`, in millicores or MiB.
+    /// Reads the resource's amount from the resource list at `path`, in millicores or MiB.
     fn amount(self, at: At<'_>, path: &str) -> Option<u32> {
         let text = at.get(path)?.key(self.key())?.text()?;
         match self {
@@ -36,7 +36,7 @@ impl Resource {
     }
 }
 
-/// Sets `cpu` and `memory`.
+/// Sets the workload's `cpu` and `memory` requests.
 pub(super) fn rows(app: &mut App<'_>, lookup: &Lookup<'_>) {
     for resource in [Resource::Cpu, Resource::Memory] {
         if app.containers().next().is_none() {

@@ -1,7 +1,7 @@
-//! Sets a workload's `role` from the evidence in its manifest.
+//! Infers a workload's `role` from the evidence in its manifest.
 //!
-//! Advice adds replicas only where the role allows it. A second replica of a database splits its data, whereas a server
-//! that is mistaken for a database merely gets less advice, so doubtful evidence counts against `stateless`.
+//! `rollproof advise` adds replicas only where the role allows it. A second replica of a database splits its data,
+//! whereas a server that is mistaken for a database only gets less advice, so weak evidence counts against `stateless`.
 
 use super::lookup::Lookup;
 use super::services::{Purpose, Service};
@@ -11,16 +11,16 @@ use crate::import::node::At;
 use crate::import::sheet::quoted;
 use crate::world::spec::Role;
 
-/// Stateful software with one role.
+/// How to recognize the stateful software products that share one role.
 struct Products {
     role: Role,
-    /// What they are, for the comment.
+    /// A description such as "a data store", for the comment in the scenario.
     noun: &'static str,
-    /// Words in the names of their images, programs and workloads, separated by spaces.
+    /// Words in the names of the products' images, programs and workloads, separated by spaces.
     names: &'static str,
-    /// Their default ports that other servers rarely use. Source: each product's default configuration.
+    /// The products' default ports that other servers rarely use. Source: each product's default configuration.
     ports: &'static [u64],
-    /// Environment variables that only their servers need.
+    /// Environment variables that only the products' servers need, not their clients.
     variables: &'static [&'static str],
 }
 
@@ -57,7 +57,7 @@ const SINGLE_INSTANCE: &str = "jenkins grafana gitea forgejo vaultwarden nexus s
 const CONTROLLERS: &str = "controller operator scheduler autoscaler cron beat celerybeat singleton";
 /// Words in the names of controllers whose replicas serve requests independently.
 const SERVING_CONTROLLERS: &str = "ingress gateway admission webhook";
-/// Volume sources that one node can mount for writing.
+/// Volume sources that only one node can mount for writing.
 const BLOCK_DEVICES: [&str; 6] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk", "iscsi", "rbd", "fc"];
 
 /// A role, and the evidence for it.
@@ -85,7 +85,7 @@ pub(in crate::import) fn rows(apps: &mut [App<'_>], services: &[Service<'_>], lo
     }
 }
 
-/// `purposes` are those of the Services that select the workload.
+/// Returns the workload's role, or `None` if it appears stateless. `purposes` are those of the Services that select it.
 fn evidence(app: &App<'_>, purposes: &[Purpose], lookup: &Lookup<'_>) -> Option<Evidence> {
     if app.shape == Shape::DaemonSet {
         return Some(Evidence::new(Role::AddOn, "a DaemonSet runs one pod on each node"));
@@ -137,7 +137,7 @@ fn product_name(container: At<'_>) -> &str {
     }
 }
 
-/// Whether `name` is that of a stateful product. `what` says what it is the name of.
+/// Returns evidence if `name` is that of a stateful product. `what` is its source, such as "the image".
 fn named(name: &str, what: &str) -> Option<Evidence> {
     if has_word(name, COMPANIONS) {
         return None;
@@ -149,7 +149,7 @@ fn named(name: &str, what: &str) -> Option<Evidence> {
     Some(Evidence::new(products.role, format!("{what} `{name}` indicates {}", products.noun)))
 }
 
-/// A port or an environment variable of one of `products`.
+/// Returns evidence if the container has a port or an environment variable of one of `products`.
 fn setting(container: At<'_>, products: &Products) -> Option<Evidence> {
     let is_metrics = |port: &At<'_>| port.text_at("name").is_some_and(|name| name.contains("metrics"));
     let ports = container.list("ports").filter(|port| !is_metrics(port));
@@ -160,7 +160,7 @@ fn setting(container: At<'_>, products: &Products) -> Option<Evidence> {
     Some(Evidence::new(products.role, format!("{found} indicates {}", products.noun)))
 }
 
-/// Storage that ties each pod to its own data.
+/// Returns evidence if the workload is a StatefulSet or mounts a volume that only one node can write to.
 fn storage(app: &App<'_>, lookup: &Lookup<'_>) -> Option<Evidence> {
     if app.shape == Shape::StatefulSet {
         let reason = match app.object.at.list("spec.volumeClaimTemplates").next() {
@@ -182,7 +182,8 @@ fn storage(app: &App<'_>, lookup: &Lookup<'_>) -> Option<Evidence> {
     has_disk.then(|| Evidence::new(role, "it mounts a ReadWriteOnce volume"))
 }
 
-/// Why a workload that has one replica may be unable to run two. `is_served`: a Service sends requests to it.
+/// Explains why a workload with one replica may be unable to run two. `is_served` is true if a Service sends it
+/// requests.
 fn singleton(app: &App<'_>, is_served: bool) -> Option<String> {
     if app.replicas.value > 1 || app.table.has("hpa") {
         return None;

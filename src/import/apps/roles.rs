@@ -47,7 +47,7 @@ impl Exemption {
         }
     }
 
-    /// Whether it also applies to a caller that the input names.
+    /// Whether the exemption also applies to workloads that are configured with the Service's address.
     pub(super) const fn excludes_known_callers(self) -> bool {
         !matches!(self, Exemption::AddOn | Exemption::ReplicatedStore)
     }
@@ -89,7 +89,7 @@ pub(super) fn is_control_plane(app: &App<'_>) -> bool {
     app.containers().any(is_known) && !app.containers().any(|container| image_name(container) == "envoy")
 }
 
-/// A drain evicts the clients of such a DaemonSet before their node, and the DaemonSet's pod on it, goes down.
+/// Whether the workload is a DaemonSet that serves only its own node. A drain evicts its clients before it stops.
 fn is_node_agent(app: &App<'_>, service: &Service<'_>) -> bool {
     let is_local = service.object.at.text_at("spec.internalTrafficPolicy") == Some("Local");
     let uses_host = app.pod.is_set("hostNetwork")
@@ -98,7 +98,8 @@ fn is_node_agent(app: &App<'_>, service: &Service<'_>) -> bool {
     app.shape == Shape::DaemonSet && (is_local || service.kind() == "ClusterIP" && (uses_host || service.is_headless()))
 }
 
-/// CoreDNS is not exempt: every application depends on it.
+/// Whether the workload is a managed or critical add-on in `kube-system`. CoreDNS is excluded, because every
+/// application depends on it.
 pub(super) fn is_add_on(app: &App<'_>) -> bool {
     let is_managed = app.object.labels().iter().chain(&app.labels).any(|(key, _)| ADD_ON_LABELS.contains(key));
     let is_critical = app.pod.text_at("priorityClassName").is_some_and(|class| class.starts_with("system-"));

@@ -1,4 +1,4 @@
-//! How a workload brings a new template: `[app.NAME.rollout]`.
+//! Imports a workload's update strategy into `[app.NAME.rollout]`.
 
 use super::{App, Shape};
 use crate::import::machines::count_or_share;
@@ -42,7 +42,7 @@ pub(in crate::import) fn rows(app: &mut App<'_>) {
         }
         Shape::Job | Shape::Pod => return,
     }
-    // Nought is what there is without the field, and live objects spell it out.
+    // Skip 0: it is the default, and live objects include it explicitly.
     let ready = at("minReadySeconds").filter(|at| at.whole() != Some(0));
     add("min_ready", time(ready), ready);
     if let Some((_, spot)) = parts.first() {

@@ -1,16 +1,16 @@
-//! Ingress controllers and gateway proxies among the workloads.
+//! Recognizes ingress controllers and gateway proxies among the workloads.
 
 use super::{App, live, mesh, roles};
 use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::selector::Selector;
 
-/// A proxy that is recognised by its name or image.
+/// An ingress controller or gateway proxy that is recognized by its name or image.
 #[derive(Debug)]
 struct Product {
     /// Parts of the workload's name or of its main container's image.
     names: &'static [&'static str],
-    /// The word by which its ingress class, gateway class or controller name refers to it.
+    /// The word that identifies the product in an ingress class, gateway class or controller name.
     class: &'static str,
     /// The closest `router` preset.
     preset: &'static str,
@@ -43,7 +43,7 @@ pub(super) struct Router {
 }
 
 impl Router {
-    /// Sets `router`.
+    /// Sets `router` in the workload's table to the preset for this proxy.
     pub(super) fn row(self, app: &mut App<'_>) {
         let reason = match self.product.preset == "envoy" || self.product.class == "nginx" {
             true => "ingress controller detected from the workload's name or image",
@@ -65,7 +65,7 @@ impl<'r, 'a> Routers<'r, 'a> {
         Routers { apps, all: apps.iter().enumerate().filter_map(router).collect() }
     }
 
-    /// The controller of an Ingress. `names` are its class and that class's controller, as far as they are known.
+    /// Finds the controller of an Ingress. `names` are its class and that class's controller, if known.
     pub(super) fn of_ingress(&self, names: &[&str]) -> Option<Router> {
         let is_class_flag = |word: &str| {
             word.split_once('=').is_some_and(|(flag, value)| flag.contains("class") && names.contains(&value))
@@ -87,7 +87,7 @@ impl<'r, 'a> Routers<'r, 'a> {
             .copied()
     }
 
-    /// The proxy of a Gateway API Gateway. `names` are its class and that class's controller.
+    /// Finds the proxy of a Gateway API Gateway. `names` are its class and that class's controller.
     pub(super) fn of_gateway(&self, gateway: &str, names: &[&str]) -> Option<Router> {
         let is_created_for_it = |router: &&Router| {
             self.apps[router.app].labels.iter().any(|(key, value)| GATEWAY_LABELS.contains(key) && *value == gateway)
@@ -108,7 +108,8 @@ impl<'r, 'a> Routers<'r, 'a> {
     }
 }
 
-/// Only the main container counts: an application with an Envoy sidecar is not an ingress controller.
+/// Identifies the proxy that a workload runs. Only the main container counts: an application with an Envoy sidecar is
+/// not an ingress controller.
 fn product(app: &App<'_>) -> Option<&'static Product> {
     let name = app.object.name;
     if !live::has_ready_pod(app) || roles::is_control_plane(app) || COMPANIONS.iter().any(|word| name.contains(word)) {

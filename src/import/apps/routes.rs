@@ -1,4 +1,4 @@
-//! Ingresses and routes: the Services that each leads to, and what carries its requests there.
+//! Resolves Ingresses and routes to their backend Services and to the load balancer or proxy that serves them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,10 +17,10 @@ const DEFAULT_INGRESS_CLASS: &str = "ingressclass.kubernetes.io/is-default-class
 /// Parts of the names of gateway classes and controllers whose proxies run outside the cluster.
 const MANAGED_GATEWAYS: [&str; 5] = ["gke-", "vpc-lattice", "gateway.k8s.aws", "azure-alb", "alb.networking.azure.io"];
 
-/// What carries a route's requests to its backends.
+/// The load balancer or proxy that forwards a route's requests to its backends.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Carrier {
-    /// An AWS Application Load Balancer. EKS Auto Mode has other defaults than the AWS Load Balancer Controller.
+    /// An AWS Application Load Balancer. The defaults of EKS Auto Mode and the AWS Load Balancer Controller differ.
     Alb { auto_mode: bool },
     /// A Google Cloud Application Load Balancer.
     GoogleHttp,
@@ -38,7 +38,7 @@ pub(super) struct Route<'s, 'a> {
     pub(super) backend: &'s Service<'a>,
 }
 
-/// Resolves routes against the rest of the input.
+/// Resolves Ingresses and routes against the other objects in the input.
 pub(super) struct Resolver<'r, 'a> {
     pub(super) lookup: &'r Lookup<'a>,
     pub(super) routers: Routers<'r, 'a>,
@@ -46,7 +46,8 @@ pub(super) struct Resolver<'r, 'a> {
 }
 
 impl<'a> Resolver<'_, 'a> {
-    /// All paths from outside. Services and Gateways that lead to no pod are reported in `cluster`.
+    /// Returns all paths from outside the cluster to Services. Services and Gateways without pods are reported in
+    /// `cluster`.
     pub(super) fn routes<'s>(
         &self,
         objects: &[Object<'a>],
@@ -75,7 +76,7 @@ impl<'a> Resolver<'_, 'a> {
         routes
     }
 
-    /// Empty for a route that applies only inside a service mesh.
+    /// Returns the load balancers and proxies that serve a route. Empty if it applies only inside a service mesh.
     fn carriers(&self, route: &Object<'a>) -> Vec<Carrier> {
         if route.kind == Kind::Ingress {
             vec![self.of_ingress(route)]
@@ -116,7 +117,7 @@ impl<'a> Resolver<'_, 'a> {
             (None, None) if self.cloud == Some(Cloud::Google) || is_annotated("networking.gke.io/") => {
                 Carrier::GoogleHttp
             }
-            // Application Gateway sends requests straight to pods, past any ingress controller.
+            // Azure Application Gateway sends requests directly to pods, bypassing any ingress controller.
             (_, Some("azure-application-gateway" | "azure/application-gateway")) => Carrier::Unknown,
             _ => {
                 let names: Vec<&str> = name.into_iter().chain(controller).collect();

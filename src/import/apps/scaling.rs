@@ -16,7 +16,7 @@ use crate::import::sheet::{Known, Lost, quoted};
 /// KEDA's default `maxReplicaCount`. An HPA must give its maximum. Source: KEDA documentation, ScaledObject specification.
 const DEFAULT_MAX_REPLICAS: u32 = 100;
 
-/// The workload that serves the resource metrics API.
+/// Returns the name of the workload that serves the resource metrics API.
 fn metrics_server(apps: &[App<'_>], services: &[Service<'_>], objects: &[Object<'_>]) -> Option<String> {
     let is_metrics_api = |object: &&Object<'_>| {
         object.kind == Kind::ApiService && object.name.split_once('.').is_some_and(|(_, it)| it == "metrics.k8s.io")
@@ -54,7 +54,7 @@ pub(in crate::import) fn rows(
 
 fn is_target(scaler: &Object<'_>, app: &App<'_>) -> bool {
     let target = |field| scaler.at.get("spec.scaleTargetRef")?.text_at(field);
-    // A workload that is known only by its pods has the kind of their direct owner.
+    // A workload that is known only from its pods has their direct owner's kind, so its kind is not compared.
     let has_kind = app.object.kind == Kind::Pod || target("kind").unwrap_or("Deployment") == app.object.word;
     app.object.namespace == scaler.namespace && target("name") == Some(app.object.name) && has_kind
 }
@@ -79,7 +79,7 @@ fn scale(app: &mut App<'_>, scaler: &Object<'_>, metrics: Option<&str>) -> Resul
     if let Some(count) = paused_at.filter(|_| !is_live) {
         app.replicas = Known::taken(count, scaler.at.spot());
     }
-    // Unlike KEDA, an HPA leaves a workload without replicas alone.
+    // Unlike KEDA, an HPA does not scale a workload that has zero replicas.
     if paused_at.is_some() || app.replicas.value == 0 && (is_live || !is_keda) {
         return Err(format!("`{name}` is not scaling; the replica count stays at {}", app.replicas.value));
     }
@@ -142,6 +142,6 @@ fn target_metric(object: &Object<'_>) -> Option<(String, Option<u32>)> {
         let rate = crate::import::quantity::millicores(at.text()?)?.div_ceil(1000);
         return Some(("0.8".to_owned(), Some(rate)));
     }
-    // Without a metric it is 80 % of the CPU. Source: kubernetes `pkg/apis/autoscaling/v1/defaults.go`.
+    // An HPA without metrics defaults to 80% CPU utilization. Source: kubernetes `pkg/apis/autoscaling/v1/defaults.go`.
     metrics.is_empty().then(|| ("0.8".to_owned(), None)).filter(|_| object.kind == Kind::Autoscaler)
 }

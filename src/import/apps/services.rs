@@ -1,4 +1,4 @@
-//! Services: the workloads behind each, and what its ports are for.
+//! Resolves each Service to the workloads that it selects, and classifies its ports.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ const APPLICATION_SUFFIXES: [&str; 3] = ["-api", "-ui", "-web"];
 /// Endings of the names of Services that only monitoring systems connect to.
 const MONITORING_SUFFIXES: [&str; 3] = ["-metrics", "-metrics-service", "-exporter"];
 
-/// Who connects to a Service. A Service with several ports has the first of these that one of its ports has.
+/// The kind of client that connects to a Service port. A Service with several ports gets the first matching variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::import) enum Purpose {
     Clients,
@@ -36,7 +36,7 @@ pub(in crate::import) enum Purpose {
 #[derive(Clone, Debug)]
 pub(in crate::import) struct Service<'a> {
     pub(in crate::import) object: Object<'a>,
-    /// Indexes of the workloads, ascending. There are several if versions of an application run side by side.
+    /// Indices of the workloads, ascending. There are several if versions of an application run side by side.
     pub(in crate::import) apps: Vec<usize>,
     pub(in crate::import) purpose: Purpose,
     /// The target ports that clients use, as numbers or names.
@@ -63,7 +63,7 @@ impl<'a> Service<'a> {
     }
 }
 
-/// All Services that have a selector.
+/// Resolves all Services that have a selector.
 pub(in crate::import) fn services<'a>(
     objects: &[Object<'a>],
     apps: &mut [App<'_>],
@@ -117,7 +117,7 @@ struct ApiCall<'a> {
     purpose: Purpose,
 }
 
-/// The API server's calls, by the namespace and name of the Service.
+/// Returns the webhook and aggregated API ports that the API server calls, by Service namespace and name.
 fn api_server_calls<'a>(lookup: &Lookup<'a>) -> BTreeMap<(&'a str, &'a str), Vec<ApiCall<'a>>> {
     let configurations = lookup.all("MutatingWebhookConfiguration").chain(lookup.all("ValidatingWebhookConfiguration"));
     let admission = configurations.flat_map(|object| object.at.list("webhooks"));

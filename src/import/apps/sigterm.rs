@@ -1,4 +1,4 @@
-//! Guesses how a container reacts to its stop signal, from its command, image and `lifecycle.stopSignal`.
+//! Infers how a container reacts to its stop signal from its command, image and `lifecycle.stopSignal`.
 //!
 //! Source: rollproof's measurements of 14 servers on Kubernetes 1.34, in `docs/facts.md`.
 
@@ -16,20 +16,21 @@ enum Reaction {
     Ignore,
 }
 
-/// A reaction, and the reason for assuming it.
+/// A reaction to the stop signal, and the reason for assuming it.
 #[derive(Clone, Copy, Debug)]
 struct Guess(Reaction, &'static str);
 
 const UNKNOWN: Guess = Guess(Reaction::Exit, "manifests do not specify SIGTERM handling; see `rollproof guide facts`");
 
-/// A server that finishes its in-flight requests on one signal.
+/// A server that shuts down gracefully on only one specific signal.
 struct Graceful {
     /// The names of its program and of its official images.
     names: &'static [&'static str],
     signal: &'static str,
 }
 
-/// Source of the signals: the STOPSIGNAL of the official images' Dockerfiles, which is SIGTERM if they have none.
+/// Known servers and their graceful stop signals. Source: the STOPSIGNAL of the official images' Dockerfiles, which is
+/// SIGTERM if they have none.
 const GRACEFUL: [Graceful; 4] = [
     Graceful { names: &["nginx", "nginx-unprivileged"], signal: "SIGQUIT" },
     Graceful { names: &["httpd", "httpd-foreground"], signal: "SIGWINCH" },
@@ -42,7 +43,7 @@ const INITS: [&str; 5] = ["tini", "tini-static", "dumb-init", "catatonit", "dock
 /// Programs that replace themselves with the rest of their command.
 const WRAPPERS: [&str; 4] = ["exec", "env", "nohup", "ddtrace-run"];
 
-/// What decides which process receives the stop signal.
+/// The process of a container that receives the stop signal.
 #[derive(Clone, Copy, Debug)]
 struct Process<'a> {
     container: At<'a>,
@@ -72,7 +73,7 @@ pub(super) fn row(app: &mut App<'_>, servers: &[At<'_>]) {
 }
 
 impl Process<'_> {
-    /// The reaction of the process that runs `command`.
+    /// Infers how the process that runs `command` reacts to its stop signal.
     fn guess(mut self, mut command: &[&str]) -> Guess {
         let stop_signal = self.container.text_at("lifecycle.stopSignal");
         if stop_signal == Some("SIGKILL") {
@@ -111,7 +112,7 @@ impl Process<'_> {
         }
     }
 
-    /// The reaction of a server that stops gracefully only on one signal.
+    /// Infers the reaction of a server that shuts down gracefully on only one signal, such as nginx.
     fn by_signal(self, program: &str, stop_signal: Option<&str>) -> Guess {
         let find = |name: &str| GRACEFUL.iter().find(|server| server.names.contains(&name));
         let image = find(image_name(self.container));
@@ -127,7 +128,7 @@ impl Process<'_> {
         }
     }
 
-    /// The reaction of a shell, or of the program that replaces it.
+    /// Infers how a shell, or the program that replaces it, reacts to the stop signal.
     fn shell(self, shell: &str, arguments: &[&str]) -> Guess {
         let takes_script = |flag: &&str| flag.starts_with('-') && !flag.starts_with("--") && flag.contains('c');
         let script = arguments.iter().skip_while(|word| !takes_script(word)).find(|word| !word.starts_with('-'));

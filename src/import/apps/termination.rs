@@ -18,7 +18,7 @@ pub(in crate::import) const DEFAULT_GRACE: u64 = 30;
 /// Source: kubernetes `cmd/kubeadm/app/phases/addons/dns/manifests.go`, `lameduck 5s`.
 const COREDNS_LAMEDUCK: u64 = 5;
 
-/// What decides whether a hook works.
+/// The inputs needed to decide whether a preStop hook works, and to report one that does not.
 pub(in crate::import) struct Context<'c, 'a> {
     pub(in crate::import) lookup: &'c Lookup<'a>,
     /// The Kubernetes version before the upgrade.
@@ -52,7 +52,8 @@ pub(in crate::import) fn rows<'a>(
         let servers = servers(app, &ports);
         let hooks = servers.iter().map(|container| (*container, pre_stop(app, *container, &events, context)));
         let delay = |(_, pre_stop): &(At<'_>, Option<PreStop<'_>>)| pre_stop.map_or(0, |it| it.hook.millis());
-        // Requests fail once the first server stops. Without requests, only the time until the pod is gone matters.
+        // Requests fail once the first server container stops. Without clients, only the slowest hook matters, because
+        // it delays the pod's deletion.
         let decisive = if app.has_clients() { hooks.min_by_key(delay) } else { hooks.max_by_key(delay) };
         let grace = app.pod.count_at("terminationGracePeriodSeconds");
         match decisive {
@@ -77,8 +78,8 @@ pub(in crate::import) fn rows<'a>(
     warnings
 }
 
-/// The containers that listen on one of the Services' target ports or, if that is not known, all that could.
-/// Native sidecars stop after these, and a mesh proxy has its own `sidecar` row.
+/// Returns the containers that listen on one of the Services' target ports or, if none declares one, all regular
+/// containers. Native sidecars stop later, and a mesh proxy has its own `sidecar` row, so both are excluded.
 pub(in crate::import) fn servers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<At<'a>> {
     let mut containers: Vec<At<'a>> = app.pod.list("containers").collect();
     if !containers.iter().all(mesh::is_proxy) {
@@ -118,14 +119,14 @@ fn pre_stop<'a>(
     })
 }
 
-/// Distroless images contain only the application and its runtime. Their `debug` variants add a shell.
+/// Whether the hook runs a shell or `sleep` in a distroless image, which has neither except in its `debug` variant.
 fn needs_missing_shell(container: At<'_>, hook: At<'_>) -> bool {
     let image = container.text_at("image").unwrap_or_default();
     let program = hook.list("exec.command").next().and_then(At::text).and_then(|path| path.rsplit('/').next());
     image.contains("distroless") && !image.contains("debug") && matches!(program, Some("sh" | "bash" | "sleep"))
 }
 
-/// `grace` is in seconds.
+/// Sets `pre_stop` and `pre_stop_kind`. `grace` is the termination grace period in seconds.
 fn hook_rows(app: &mut App<'_>, PreStop { hook, at }: PreStop<'_>, grace: Option<u64>) {
     if grace == Some(0) {
         let reason = "terminationGracePeriodSeconds is 0, so the hook has no time to run";
@@ -133,7 +134,7 @@ fn hook_rows(app: &mut App<'_>, PreStop { hook, at }: PreStop<'_>, grace: Option
     }
     let (millis, origin) = match hook {
         Hook::Sleeps { .. } | Hook::NoDelay { .. } => (hook.millis(), Origin::Taken(at.spot())),
-        // The author expects the hook to fit into the grace period, so an estimate takes at most half of it.
+        // The hook was presumably written to fit into the grace period, so an estimate takes at most half of it.
         Hook::Estimated { millis, reason } => {
             (grace.map_or(millis, |count| millis.min(count.saturating_mul(500))), Origin::guess(reason))
         }

@@ -12,7 +12,7 @@ use crate::import::sheet::Table;
 const FIX: &str = "add the missing manifests or, if the pods get their labels at run time, read the cluster with \
                    --context NAME";
 
-/// Reports the Services that lead nowhere, each once.
+/// Reports each Service whose requests reach no pod, once.
 #[derive(Debug)]
 pub(super) struct Unreached<'a> {
     has_live_pods: bool,
@@ -49,12 +49,13 @@ impl<'a> Unreached<'a> {
         Unreached { has_live_pods, other_pods, reported: BTreeSet::new() }
     }
 
-    /// In a dump with pods, a Service without pods had no endpoints before the upgrade either.
+    /// Whether the object comes from a live export with pods. A Service without pods then had no endpoints before the
+    /// upgrade either.
     fn is_known_empty(&self, object: &Object<'_>) -> bool {
         self.has_live_pods && object.at.get("metadata.uid").is_some()
     }
 
-    /// Reports a backend of an Ingress or route.
+    /// Reports a backend of an Ingress or route that reaches no pod.
     pub(super) fn backend(&mut self, route: &Object<'a>, backend: Backend<'a>, cluster: &mut Table) {
         let Backend { namespace, name, object, is_exposed } = backend;
         let (problem, is_unknown) = match object {
@@ -75,7 +76,7 @@ impl<'a> Unreached<'a> {
         }
     }
 
-    /// Reports the Services for clients that select no pod.
+    /// Reports the client-facing Services that select no pod.
     pub(super) fn services(&self, services: &[Service<'a>], cluster: &mut Table) {
         for Service { object, .. } in services.iter().filter(|it| it.apps.is_empty() && it.purpose == Purpose::Clients)
         {

@@ -23,7 +23,7 @@ const CLOUD_DISKS: [&str; 3] = ["awsElasticBlockStore", "gcePersistentDisk", "az
 /// Where a claim's pod can run, from the least to the most restrictive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Binding {
-    /// On any node, without waiting for the volume.
+    /// On any node, without waiting for the volume to detach.
     Anywhere,
     /// On any node, once the volume is detached from the previous one.
     AnyZone,
@@ -62,7 +62,7 @@ pub(in crate::import) fn rows(app: &mut App<'_>, lookup: &Lookup<'_>) {
     }
 }
 
-/// The binding of each of the workload's claims.
+/// Returns the placement restriction of each of the workload's PersistentVolumeClaims.
 fn bindings(app: &App<'_>, lookup: &Lookup<'_>) -> Vec<Known<Binding>> {
     let claim = |name: &str| lookup.get("PersistentVolumeClaim", app.object.namespace, name);
     let mut found = Vec::new();
@@ -110,7 +110,8 @@ fn of_claim(claim: At<'_>, lookup: &Lookup<'_>) -> Known<Binding> {
     }
 }
 
-/// The scheduler follows a bound volume's node affinity and zone labels, whatever its access mode.
+/// Classifies a bound PersistentVolume. The scheduler follows its node affinity and zone labels, whatever its access
+/// mode.
 fn of_volume(volume: &Object<'_>, is_shared: bool) -> Binding {
     let terms = volume.at.list("spec.nodeAffinity.required.nodeSelectorTerms");
     let rules = terms.flat_map(|term| term.list("matchExpressions").chain(term.list("matchFields")));
@@ -132,7 +133,7 @@ fn of_volume(volume: &Object<'_>, is_shared: bool) -> Binding {
     }
 }
 
-/// In a cluster with one zone, a zonal volume can move to every node.
+/// Whether all Nodes are in one zone, so that a zonal volume can move to any of them.
 fn has_one_zone(lookup: &Lookup<'_>) -> bool {
     let zone = |node: Object<'_>| node.labels().iter().find(|(key, _)| is_zone(key)).map(|(_, zone)| zone.to_string());
     lookup.all("Node").map(zone).collect::<BTreeSet<_>>().len() == 1

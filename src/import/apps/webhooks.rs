@@ -1,4 +1,4 @@
-//! Admission webhooks that are asked about what an upgrade writes.
+//! Imports the admission webhooks that intercept the API writes of an upgrade.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::import::objects::{Labels, Object};
 use crate::import::selector::Selector;
 use crate::import::sheet::{Lost, Table, quoted, seconds};
 
-/// What an upgrade writes: group and resource.
+/// The API group and resource of everything that is written during an upgrade.
 const WRITTEN: [(&str, &str); 11] = [
     ("", "pods"),
     ("", "pods/eviction"),
@@ -26,7 +26,7 @@ const WRITTEN: [(&str, &str); 11] = [
     ("coordination.k8s.io", "leases"),
 ];
 
-/// The tables of `[[webhook]]`.
+/// Builds the `[[webhook]]` tables.
 pub(in crate::import) fn tables(
     objects: &[Object<'_>],
     apps: &[App<'_>],
@@ -79,7 +79,8 @@ pub(in crate::import) fn tables(
     tables
 }
 
-/// What happens without an answer. Sources: kubernetes `pkg/apis/admissionregistration/v1/defaults.go`, `v1beta1`.
+/// Sets a webhook's failure policy and timeout. `old` selects the v1beta1 defaults. Sources: kubernetes
+/// `pkg/apis/admissionregistration/v1/defaults.go`, `v1beta1`.
 fn manners(table: &mut Table, webhook: At<'_>, old: bool) {
     match webhook.get("failurePolicy") {
         Some(at) if at.text() == Some("Ignore") => table.taken("failure_policy", "\"Ignore\"", at.spot()),
@@ -135,16 +136,16 @@ fn namespaces<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Labels<'a>> {
     objects.iter().filter(|object| object.kind == Kind::Namespace).map(|it| (it.name, it.labels())).collect()
 }
 
-/// Whether a webhook is asked about objects of this namespace.
+/// Whether a webhook's `namespaceSelector` matches this namespace.
 fn fits_namespace(webhook: At<'_>, namespace: &str, namespaces: &BTreeMap<&str, Labels<'_>>) -> bool {
     let Some(selector) = webhook.get("namespaceSelector").map(Selector::of) else { return true };
     let mut labels = namespaces.get(namespace).cloned().unwrap_or_default();
-    // Every namespace has it from 1.21.
+    // Since Kubernetes 1.21, every namespace has this label.
     labels.push(("kubernetes.io/metadata.name", namespace));
     selector.fits(&labels)
 }
 
-/// Apps whose pods it is not asked about.
+/// Sets `exempt` to the workloads that the webhook's namespace and object selectors exclude.
 fn exempt(table: &mut Table, webhook: At<'_>, apps: &[App<'_>], objects: &[Object<'_>]) {
     let by_object = webhook.get("objectSelector").map(Selector::of).unwrap_or_default();
     let namespaces = namespaces(objects);

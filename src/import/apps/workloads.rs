@@ -42,14 +42,15 @@ pub(in crate::import) fn workloads<'a>(
     (apps, messages)
 }
 
-/// How an object's pods are simulated. `None` if it runs no pods, or if its owner stands for it.
+/// Returns the controller kind to simulate for an object. `None` if it runs no pods, or if its owner is imported
+/// instead.
 fn made(object: &Object<'_>, objects: &[Object<'_>]) -> Option<Shape> {
     match object.kind {
         Kind::Deployment => Some(Shape::Deployment),
         Kind::ReplicaSet if object.owner().is_none() => Some(Shape::Deployment),
         Kind::StatefulSet => Some(Shape::StatefulSet),
         Kind::DaemonSet => Some(Shape::DaemonSet),
-        // An inactive Job is taken to be over before the upgrade, unless its manifest has a PodDisruptionBudget.
+        // An inactive Job is assumed to finish before the upgrade, unless it is a manifest with a PodDisruptionBudget.
         Kind::Job if object.at.count_at("status.active").is_some_and(|active| active > 0) => Some(Shape::Job),
         Kind::Job if object.at.get("metadata.uid").is_none() && is_protected(object, objects) => Some(Shape::Job),
         _ => None,
@@ -124,7 +125,7 @@ fn adopt_pods<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) -> Vec<App<'a>> 
             continue;
         }
         let (kind, name) = pod.owner().unwrap_or(("", pod.name));
-        // Selectors may overlap, so the owner decides first. A Deployment's ReplicaSet has its name and a hash.
+        // Selectors may overlap, so try the owner first. A ReplicaSet is named after its Deployment, plus a hash.
         let deployment = name.rsplit_once('-').filter(|_| kind == "ReplicaSet").map(|(name, _)| ("Deployment", name));
         let mut owners = [(kind, name)].into_iter().chain(deployment);
         let owner = owners.find_map(|(kind, name)| by_name.get(&(pod.namespace, kind, name)).copied());
@@ -147,7 +148,7 @@ pub(in crate::import) fn has_ended(pod: &Object<'_>) -> bool {
     is_finished || pod.at.get("metadata.deletionTimestamp").is_some()
 }
 
-/// `helm template` prints test and hook pods, but Helm runs each to completion, so none is there during an upgrade.
+/// Whether the pod is a Helm test or hook manifest. Helm runs those to completion, so none exists during an upgrade.
 fn is_helm_hook(pod: &Object<'_>) -> bool {
     pod.annotation("helm.sh/hook").is_some() && pod.at.get("status.phase").is_none()
 }
