@@ -1,4 +1,4 @@
-//! The cluster autoscaler, by its Deployment, and the sizes that its arguments give to groups. Source:
+//! Detects the cluster autoscaler from its Deployment, and reads node group size limits from its arguments. Source:
 //! kubernetes/autoscaler `cluster-autoscaler/FAQ.md`, `--nodes=MIN:MAX:GROUP`.
 
 use super::Cluster;
@@ -7,7 +7,7 @@ use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::sheet::Table;
 
-/// Adds the actor where there is one, and leaves it out where it has nothing to scale.
+/// Adds the cluster autoscaler as an `[[actor]]` if the input has one and some node pool has a size range.
 pub(super) fn scale(cluster: &mut Cluster, objects: &[Object<'_>]) {
     let is_it = |object: &&Object<'_>| object.kind == Kind::Deployment && object.name.contains("cluster-autoscaler");
     if let Some(object) = objects.iter().find(is_it) {

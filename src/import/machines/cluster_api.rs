@@ -1,4 +1,4 @@
-//! Cluster API: a control plane, its MachineDeployments and MachinePools, or all of them inside a Cluster with a topology.
+//! Reads Cluster API objects: a control plane with MachineDeployments and MachinePools, or a Cluster with a topology.
 //! Source: cluster-api `api/core/v1beta1`, `v1beta2` and `api/controlplane/kubeadm`.
 
 use super::tools::duration;
@@ -30,7 +30,7 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     }
     for plane in of(Kind::ControlPlane) {
         versions(&mut cluster, plane.at.get("spec.version"));
-        // EKS, GKE and AKS run their own; only kubeadm's and its like have replicas.
+        // Managed control planes (EKS, GKE, AKS) have no `replicas`; KubeadmControlPlane and similar kinds do.
         cluster.masters = cluster.masters.or(masters(plane.at.get("spec")));
         let config = plane.at.get("spec.kubeadmConfigSpec.clusterConfiguration");
         for component in ["controllerManager", "apiServer"] {
@@ -62,7 +62,7 @@ fn tool() -> Strategy {
     Strategy::guessed("cluster-api", "the input contains Cluster API objects")
 }
 
-/// The lowest version that any part has: where the upgrade begins.
+/// Lowers the cluster's version to the one at `at`. The upgrade starts from the lowest version of any component.
 fn versions(cluster: &mut Cluster, at: Option<At<'_>>) {
     let Some(at) = at else { return };
     let Some((found, _)) = at.text().and_then(version) else {
@@ -73,7 +73,7 @@ fn versions(cluster: &mut Cluster, at: Option<At<'_>>) {
     }
 }
 
-/// A variable of a template.
+/// Reports a field that still holds a template variable.
 fn unfilled(field: &str, spot: Spot) -> Lost {
     let reason =
         "the value looks like an unsubstituted variable; run `clusterctl generate` or `envsubst` first".to_owned();
@@ -86,7 +86,7 @@ fn masters(at: Option<At<'_>>) -> Option<Masters> {
     Some(Masters { count: Known::taken(count.clamp(1, 9), replicas.spot()), zones: None, schedulable: None })
 }
 
-/// A group with `replicas` and perhaps a failure domain, as both forms have them.
+/// Builds a node pool from the `spec` of a MachineDeployment or MachinePool, or from an entry of a Cluster topology.
 fn pool(at: At<'_>, name: &str, names: &mut Names) -> Pool {
     let mut pool = Pool::defined(name, at.spot(), tool(), names);
     settings(&mut pool, at);
@@ -104,7 +104,8 @@ fn pool(at: At<'_>, name: &str, names: &mut Names) -> Pool {
     let template = at.get("template.metadata.labels").or(at.get("metadata.labels"));
     pool.labels = template.map(|_| {
         let own = labels(at, "template.metadata.labels").into_iter().chain(labels(at, "metadata.labels"));
-        // Only these reach a node. Source: cluster-api proposal 20220927-label-sync-between-machine-and-nodes.
+        // Cluster API copies only these labels to the Node. Source: cluster-api proposal
+        // 20220927-label-sync-between-machine-and-nodes.
         pairs(
             own.filter(|(key, _)| key.starts_with("node-role.kubernetes.io/") || key.contains("node.cluster.x-k8s.io")),
         )
@@ -113,7 +114,7 @@ fn pool(at: At<'_>, name: &str, names: &mut Names) -> Pool {
     pool
 }
 
-/// The machines' type, which stands in the template that the group refers to.
+/// Sets the node pool's size from the instance type in the infrastructure template that `group` refers to.
 fn machine(pool: &mut Pool, group: &Object<'_>, objects: &[Object<'_>]) {
     let reference = group.at.get("spec.template.spec.infrastructureRef");
     let named = |template: &&Object<'_>| {
@@ -134,7 +135,7 @@ fn machine(pool: &mut Pool, group: &Object<'_>, objects: &[Object<'_>]) {
     pool.of_type(TYPES.iter().find_map(|path| template.at.get(path)));
 }
 
-/// Reads how a group rolls, from a MachineDeployment's `spec` or an entry of a topology, in v1beta2 or v1beta1.
+/// Reads rolling update settings from a MachineDeployment's `spec` or a topology entry, in v1beta2 or v1beta1.
 fn settings(pool: &mut Pool, at: At<'_>) {
     let strategy = at.get("rollout.strategy").or(at.key("strategy"));
     let rolling = |field: &str| strategy?.key("rollingUpdate")?.key(field);

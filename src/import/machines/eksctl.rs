@@ -1,4 +1,5 @@
-//! eksctl: a ClusterConfig with its node groups. Source: eksctl `pkg/apis/eksctl.io/v1alpha5/types.go`, `defaults.go`.
+//! Reads an eksctl ClusterConfig and its node groups. Source: eksctl `pkg/apis/eksctl.io/v1alpha5/types.go`,
+//! `defaults.go`.
 
 use super::tools::{self, AUTO_MODE};
 use super::{Cluster, Pool, Strategy, Taint, count_or_share, pairs};
@@ -98,7 +99,7 @@ fn pool(whole: At<'_>, at: At<'_>, tool: Strategy, names: &mut Names) -> Pool {
     all.push(("alpha.eksctl.io/nodegroup-name".to_owned(), at.text_at("name").unwrap_or_default().to_owned()));
     pool.labels = Some(all);
     pool.taints = Taint::all(at, "taints");
-    // Before v1alpha5 a table of `key: value:effect`.
+    // Before v1alpha5, `taints` was a map of `key: value:effect`.
     for (key, value) in at.get("taints").into_iter().flat_map(At::entries) {
         let (value, effect) = value.text().unwrap_or_default().split_once(':').unwrap_or(("", "NoSchedule"));
         pool.taints.push(Taint { key: key.to_owned(), value: value.to_owned(), effect: effect.to_owned() });

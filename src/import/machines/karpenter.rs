@@ -1,4 +1,5 @@
-//! Karpenter's NodePools. They say which nodes may exist and how they are replaced, but not how many there are.
+//! Reads Karpenter's NodePools. They define which nodes may exist and how they are replaced, but not how many there
+//! are.
 //!
 //! Source: karpenter `pkg/apis/v1/nodepool.go`.
 
@@ -13,7 +14,7 @@ use crate::import::objects::{Object, labels};
 use crate::import::quantity::cpu_and_memory;
 use crate::import::sheet::Lost;
 
-/// Adds a pool for each NodePool, unless live Nodes say which pools exist.
+/// Adds a node pool for each NodePool, unless the pools were already derived from live Nodes.
 pub(super) fn add_pools(cluster: &mut Cluster, objects: &[Object<'_>]) {
     if cluster.pools.iter().any(|pool| !pool.nodes.is_empty()) {
         return;
@@ -35,8 +36,8 @@ pub(super) fn add_pools(cluster: &mut Cluster, objects: &[Object<'_>]) {
     }
 }
 
-/// Gives each of Karpenter's pools the settings of the NodePool that its nodes' label names. Every pool must have its
-/// node count. One NodePool can be several pools, because live nodes are also grouped by the labels that pods select.
+/// Applies each NodePool's disruption settings to the node pools derived from it, which must already have their node
+/// counts. There can be several, because live nodes are also grouped by the labels that pods select.
 pub(in crate::import) fn settings(pools: &mut [Pool], objects: &[Object<'_>]) {
     let definitions = objects.iter().filter(|object| object.kind == Kind::NodePool);
     let definitions: BTreeMap<&str, At<'_>> = definitions.map(|object| (object.name, object.at)).collect();
@@ -60,7 +61,7 @@ pub(in crate::import) fn settings(pools: &mut [Pool], objects: &[Object<'_>]) {
         }
         let reason = "NodePool limits are ignored; a real upgrade waits if it needs more capacity than they allow";
         match limits.map(|at| Lost { field: "spec.limits".to_owned(), reason: reason.to_owned(), spot: at.spot() }) {
-            // Without Nodes, the pool's size is an assumption.
+            // Without Nodes the pool's size is only an assumption, so the limits are listed but are not a gap.
             Some(lost) if !first.nodes.is_empty() => {
                 first.lose_as_gap(lost, "raise the limits, or check that they leave room for replacement nodes");
             }
@@ -69,7 +70,8 @@ pub(in crate::import) fn settings(pools: &mut [Pool], objects: &[Object<'_>]) {
     }
 }
 
-/// Whether a NodePool's limits could refuse a replacement node. They cannot if every node fits twice.
+/// Whether a NodePool's limits could block a replacement node. CPU and memory limits cannot if they allow twice the
+/// current nodes.
 fn may_bind(limits: At<'_>, parts: &[&mut Pool]) -> bool {
     let (cpu, memory) = cpu_and_memory(Some(limits));
     let needed = |size: fn(&Pool) -> Option<u32>| -> u64 {

@@ -13,24 +13,24 @@ const DEFAULT: IntOrPercent = IntOrPercent::Percent(10);
 const UNLIMITED: IntOrPercent = IntOrPercent::Percent(100);
 const DAY: Span = Span::mins(24 * 60);
 
-/// The settings for one NodePool, and the budgets that they cannot express.
+/// The strategy settings for one NodePool, and the disruption budgets that they cannot express.
 #[derive(Default)]
 pub(super) struct Budgets {
     pub(super) rows: Vec<Row>,
     pub(super) lost: Vec<Lost>,
 }
 
-/// A budget that is active for part of a day.
+/// A NodePool disruption budget that is active for part of each day.
 struct Scheduled {
     nodes: IntOrPercent,
-    /// Time after midnight.
+    /// The start of the active window, as time since midnight.
     starts: Span,
     lasts: Span,
     origin: Origin,
 }
 
-/// `size` is the NodePool's node count. If it `is_split` into several pools, each may use the whole budget: Karpenter
-/// could take all its nodes from one of them.
+/// Reads a NodePool's disruption budgets. `size` is its node count. If it `is_split` into several node pools, each may
+/// use the whole budget, because Karpenter could take all its nodes from one of them.
 pub(super) fn read(node_pool: Option<At<'_>>, size: u32, is_split: bool) -> Budgets {
     let mut found = Budgets::default();
     let (mut always, mut scheduled) = (Vec::new(), None);

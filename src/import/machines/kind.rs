@@ -1,4 +1,4 @@
-//! kind: a cluster in containers, by the roles of its nodes. Source: kind `pkg/apis/config/v1alpha4/types.go`.
+//! Reads the configuration of a kind (Kubernetes in Docker) cluster. Source: kind `pkg/apis/config/v1alpha4/types.go`.
 
 use super::{Allocatable, Cluster, Masters, Pool, Strategy};
 use crate::import::kinds::Kind;
@@ -7,9 +7,9 @@ use crate::import::objects::Object;
 use crate::import::sheet::Known;
 use crate::import::versions::of_image;
 
-/// Allocatable millicores of a node on a small host. An estimate.
+/// The allocatable millicores of a kind node on a small host. An estimate.
 const NODE_CPU: u32 = 1000;
-/// Allocatable MiB of such a node. An estimate.
+/// The allocatable MiB of a kind node on a small host. An estimate.
 const NODE_MEMORY: u32 = 2000;
 
 pub(super) fn read(objects: &[Object<'_>]) -> Cluster {

@@ -1,4 +1,4 @@
-//! kops: a Cluster and its InstanceGroups. Source: kops `pkg/apis/kops/v1alpha2/cluster.go`, `instancegroup.go`.
+//! Reads a kOps Cluster and its InstanceGroups. Source: kops `pkg/apis/kops/v1alpha2/cluster.go`, `instancegroup.go`.
 
 use std::collections::BTreeSet;
 
@@ -73,7 +73,7 @@ fn whole(cluster: &mut Cluster, object: &Object<'_>) {
     let preset = match balancer {
         Some(balancer) if balancer.text_at("class") == Some("Network") => "\"nlb\"",
         Some(_) => "\"elb-classic\"",
-        // Clients find the masters by DNS.
+        // Without a load balancer, clients find the control-plane nodes through DNS.
         None => "\"none\"",
     };
     cluster.set("control_plane.load_balancer", preset, balancer.or(at.get("spec")).unwrap_or(at).spot());
@@ -88,7 +88,7 @@ fn whole(cluster: &mut Cluster, object: &Object<'_>) {
     }
 }
 
-/// Where a group's machines are: on AWS a subnet is of one zone, elsewhere zones have names of their own.
+/// Returns an InstanceGroup's zones, or else its subnets, because on AWS each subnet is in one zone.
 fn zones(at: At<'_>) -> BTreeSet<&str> {
     let named: BTreeSet<&str> = at.list("spec.zones").filter_map(At::text).collect();
     if named.is_empty() { at.list("spec.subnets").filter_map(At::text).collect() } else { named }
@@ -154,7 +154,7 @@ fn era(cluster: &Cluster) -> &'static str {
     }
 }
 
-/// Reads `spec.rollingUpdate` of a Cluster or an InstanceGroup. The older releases have no such field.
+/// Reads `spec.rollingUpdate` of a Cluster or an InstanceGroup. The strategies for older kOps releases ignore it.
 fn rolling_update(pool: &mut Pool, at: At<'_>) {
     let Some(rolling) = at.get("spec.rollingUpdate").filter(|_| pool.tool_name() == Some("kops")) else { return };
     pool.setting("max_surge", rolling.key("maxSurge"), count_or_share);
@@ -162,7 +162,7 @@ fn rolling_update(pool: &mut Pool, at: At<'_>) {
     pool.setting("drain_and_terminate", rolling.key("drainAndTerminate"), |at| at.flag().map(|flag| flag.to_string()));
 }
 
-/// The defaults for all instance groups. kOps surges by default only on AWS. Source: kops
+/// Returns the rolling update defaults for all instance groups. kOps surges by default only on AWS. Source: kops
 /// `pkg/instancegroups/settings.go`, `resolveSettings`.
 fn cluster_settings(
     cluster: &mut Cluster,
@@ -182,7 +182,7 @@ fn cluster_settings(
     rows
 }
 
-/// `max_surge = 0`, if the Cluster or else a Node names a cloud other than AWS.
+/// Returns the row `max_surge = 0` if the Cluster, or else a Node, names a cloud other than AWS.
 fn without_surge(definition: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<Row> {
     let of_node =
         || objects.iter().filter(|object| object.kind == Kind::Node).find_map(|node| node.at.get("spec.providerID"));

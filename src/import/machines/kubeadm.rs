@@ -1,5 +1,4 @@
-//! kubeadm: its ClusterConfiguration, in a file or in the ConfigMap of a live cluster. Source: kubernetes
-//! `cmd/kubeadm/app/apis/kubeadm/v1beta4/types.go`.
+//! Reads kubeadm's ClusterConfiguration. Source: kubernetes `cmd/kubeadm/app/apis/kubeadm/v1beta4/types.go`.
 
 use super::{Cluster, Strategy, flags};
 use crate::import::kinds::Kind;

@@ -1,5 +1,5 @@
-//! The cluster itself: its versions, masters and groups of machines, from whatever tells of them. Live nodes know best,
-//! then come the definitions that tools make clusters from.
+//! Derives the cluster's version, control plane and node pools from the input. Live static pods and Nodes take
+//! precedence over cluster definitions, such as those of kOps, Cluster API and eksctl.
 
 mod autoscaler;
 mod cluster_api;
@@ -30,7 +30,7 @@ use super::sheet::{Known, Lost, Row, Table, quoted};
 use crate::base::Version;
 pub(super) use crate::config::taint::Taint;
 
-/// What files tell of a cluster; each part from the first source that has it.
+/// The cluster as the input describes it. Each field comes from the most authoritative source that has it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cluster {
     pub(super) name: Option<Known<String>>,
@@ -40,14 +40,14 @@ pub(super) struct Cluster {
     pub(super) master_nodes: Vec<LiveNode>,
     pub(super) pools: Vec<Pool>,
     pub(super) strategy: Option<Strategy>,
-    /// Rows of `[cluster]` and the tables in it, as dotted keys.
+    /// Additional rows of `[cluster]`, with dotted keys for its subtables.
     pub(super) settings: Vec<Row>,
     pub(super) lost: Vec<Lost>,
-    /// Tables of `[[actor]]`.
+    /// The `[[actor]]` tables, such as the one for the cluster autoscaler.
     pub(super) actors: Vec<Table>,
 }
 
-/// The masters, as far as anything is known.
+/// The number, zones and schedulability of the control-plane nodes.
 #[derive(Clone, Debug)]
 pub(super) struct Masters {
     pub(super) count: Known<u32>,
@@ -59,41 +59,41 @@ pub(super) struct Masters {
 /// The allocatable resources of a control-plane node that runs workloads.
 #[derive(Clone, Debug)]
 pub(super) struct Allocatable {
-    /// Where the input shows that it runs workloads.
+    /// The location in the input that shows that the node runs workloads.
     pub(super) spot: Spot,
-    /// Millicores.
+    /// Allocatable CPU in millicores.
     pub(super) cpu: Known<u32>,
-    /// MiB.
+    /// Allocatable memory in MiB.
     pub(super) memory: Known<u32>,
 }
 
-/// A group of workers.
+/// A pool of worker nodes.
 #[derive(Clone, Debug)]
 pub(super) struct Pool {
     pub(super) name: String,
-    /// What it was made from; `None`: no file tells of it.
+    /// The location of the object that the pool was derived from. `None` for an assumed pool.
     pub(super) named: Option<Spot>,
-    /// The provider's name for it, which matches live nodes with their definition.
+    /// The provider's name for the node group, used to match live nodes with their definition.
     pub(super) group: Option<String>,
-    /// The tool that upgrades it, with the settings that the input gives for this pool.
+    /// The pool's upgrade tool, with the settings that the input gives for this pool.
     pub(super) tool: Option<Strategy>,
-    /// Further keys of its table.
+    /// Additional rows of the pool's `[[node_pool]]` table.
     pub(super) rows: Vec<Row>,
-    /// `None`: as many as the pods need.
+    /// The node count. If `None`, it is estimated from the pods' requests.
     pub(super) count: Option<Known<u32>>,
     pub(super) zones: Option<Known<u32>>,
-    /// `None`: enough for the largest pod.
+    /// Allocatable millicores per node. If `None`, nodes are sized to fit the largest pods.
     pub(super) cpu: Option<Known<u32>>,
     pub(super) memory: Option<Known<u32>>,
     pub(super) max_pods: Option<Known<u32>>,
-    /// Fewest and most machines.
+    /// The minimum and maximum node count for autoscaling, and their location in the input.
     pub(super) range: Option<(u32, u32, Spot)>,
-    /// `None`: nobody knows them.
+    /// The labels that all the pool's nodes share, or `None` if they are unknown.
     pub(super) labels: Option<Vec<(String, String)>>,
     pub(super) taints: Vec<Taint>,
-    /// Its Nodes in the input.
+    /// The pool's nodes that the input names.
     pub(super) nodes: Vec<LiveNode>,
-    /// Kept out of load balancers.
+    /// The location of a Node, if all the pool's nodes are labeled as excluded from external load balancers.
     pub(super) unbalanced: Option<Spot>,
     pub(super) lost: Vec<Lost>,
     pub(super) gaps: Vec<Gap>,
@@ -141,12 +141,12 @@ impl Pool {
         }
     }
 
-    /// A pool that an object defines under the name `group`.
+    /// Creates a node pool from the definition of the node group named `group`.
     fn defined(group: &str, spot: Spot, tool: Strategy, names: &mut Names) -> Pool {
         Pool { group: Some(group.to_owned()), tool: Some(tool), ..Pool::new(&names.give(&[group]), Some(spot)) }
     }
 
-    /// The size that the name of a machine's type tells.
+    /// Sets the pool's CPU and memory from the name of the instance type at `at`.
     fn of_type(&mut self, at: Option<At<'_>>) {
         let Some((at, name)) = at.and_then(|at| Some((at, at.text()?))) else { return };
         match machine_size(name) {
@@ -164,18 +164,18 @@ impl Pool {
         }
     }
 
-    /// Whether pods without a toleration stay away.
+    /// Whether the pool has a taint that blocks pods without a matching toleration.
     pub(super) fn is_tainted(&self) -> bool {
         self.taints.iter().any(Taint::keeps_away)
     }
 }
 
 impl Taint {
-    /// The taints at a path.
+    /// Reads the list of taints at a dotted path.
     pub(super) fn all<'a>(at: At<'a>, path: &str) -> Vec<Taint> {
         let text = |taint: At<'_>, key: &str| taint.text_at(key).unwrap_or_default().to_owned();
         let taint = |at: At<'a>| match at.text() {
-            // `key=value:effect`, as kops and kubelets write it.
+            // The string form `key=value:effect`, which kOps and the kubelet use.
             Some(written) => {
                 let (rest, effect) = written.rsplit_once(':').unwrap_or((written, "NoSchedule"));
                 let (key, value) = rest.split_once('=').unwrap_or((rest, ""));
@@ -187,7 +187,7 @@ impl Taint {
     }
 }
 
-/// All that the objects tell of their cluster.
+/// Reads the cluster's description from all sources in the input and merges them.
 pub(super) fn cluster(objects: &[Object<'_>]) -> Cluster {
     let sources = [
         static_pods::read(objects),
@@ -210,13 +210,13 @@ pub(super) fn cluster(objects: &[Object<'_>]) -> Cluster {
 }
 
 impl Cluster {
-    /// Adds what a less authoritative source knows.
+    /// Fills in the missing values from `other`, a less authoritative source.
     fn filled(mut self, other: Cluster) -> Cluster {
         self.name = self.name.or(other.name);
         self.version = self.version.or(other.version);
         self.masters = self.masters.or(other.masters);
         self.master_nodes.extend(other.master_nodes);
-        // Live nodes say which pools exist. A definition beside them says only how they are upgraded.
+        // Live nodes determine which pools exist. A cluster definition then adds only how they are upgraded.
         let known = self.strategy.take().or_else(|| other.strategy.as_ref().and(tools::of_pools(&self.pools)));
         self.strategy = match (known, other.strategy) {
             (Some(known), Some(found)) if tools::are_related(known.name.value, found.name.value) => Some(found),
@@ -247,7 +247,7 @@ impl Cluster {
     }
 }
 
-/// A number or a percentage at a path, as TOML has it.
+/// Formats a non-negative integer or a percentage up to 100% as TOML.
 pub(super) fn count_or_share(at: At<'_>) -> Option<String> {
     let text = at.text()?;
     match at.whole() {
@@ -259,7 +259,7 @@ pub(super) fn count_or_share(at: At<'_>) -> Option<String> {
     }
 }
 
-/// A machine's taints and labels in the words that `pool` compares.
+/// Converts borrowed label pairs to owned strings.
 fn pairs(all: impl Iterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> Vec<(String, String)> {
     all.map(|(key, value)| (key.as_ref().to_owned(), value.as_ref().to_owned())).collect()
 }

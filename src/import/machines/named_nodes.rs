@@ -11,28 +11,28 @@ use crate::import::objects::Object;
 use crate::import::room::USUAL;
 use crate::import::sheet::Known;
 
-/// The number of zones that the nodes take in turn. An estimate: most regions have three.
+/// The number of zones that the nodes are assigned to in rotation. An estimate: most regions have three.
 const ZONES: usize = 3;
 /// The number of control-plane nodes if only a static pod's manifest is known. An estimate.
 const CONTROL_PLANE_NODES: u32 = 3;
 /// The kubelet's default for `maxPods`.
 const MAX_PODS: u32 = 110;
-/// A node is assumed to hold this many times the load of the busiest one, so that its size blocks no drain.
+/// A node's capacity is assumed to be this multiple of the busiest node's load, so that its size blocks no drain.
 const HEADROOM: u32 = 2;
 
 const NO_NODES: &str = "the input has no Nodes; sized for twice the pods of the busiest node";
 
-/// A node, as its pods show it.
+/// A node that is known only from the pods that run on it.
 struct Host<'a> {
     name: &'a str,
     spot: Spot,
-    /// The millicores and MiB that its pods request.
+    /// The millicores that the node's pods request. `memory` is the same in MiB.
     cpu: u32,
     memory: u32,
     pods: u32,
-    /// It runs a pod that does not tolerate the control plane's taint.
+    /// Whether the node runs a pod that does not tolerate the control-plane taint.
     is_untainted: bool,
-    /// It runs a DaemonSet's pod. Then the input probably names every node.
+    /// Whether the node runs a DaemonSet pod. If so, the input probably names every node.
     has_daemon: bool,
 }
 
@@ -51,7 +51,7 @@ pub(super) fn fill(cluster: &mut Cluster, objects: &[Object<'_>]) {
     }
 }
 
-/// The nodes of live pods, by name. A Fargate node belongs to its one pod, and no tool upgrades it.
+/// Returns the nodes of live pods, sorted by name. Fargate nodes are skipped: each runs one pod and is never upgraded.
 fn hosts<'a>(objects: &[Object<'a>]) -> Vec<Host<'a>> {
     let mut hosts: BTreeMap<&str, Host<'a>> = BTreeMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod) {
@@ -72,7 +72,7 @@ fn hosts<'a>(objects: &[Object<'a>]) -> Vec<Host<'a>> {
     hosts.into_values().collect()
 }
 
-/// The assumed capacity for one resource, if it has to exceed `usual`.
+/// Returns the assumed node capacity for one resource, or `None` if the default `usual` is enough.
 fn capacity(hosts: &[Host<'_>], used: fn(&Host<'_>) -> u32, usual: u32) -> Option<Known<u32>> {
     let needed = hosts.iter().map(used).max()?.saturating_mul(HEADROOM);
     (needed > usual).then(|| Known::guessed(needed, NO_NODES))

@@ -27,18 +27,18 @@ const ROLES: [&str; 4] = [
 #[derive(Clone, Debug)]
 pub(in crate::import) struct LiveNode {
     pub(in crate::import) name: String,
-    /// Whether its Node object is in the input. Otherwise only its name is known.
+    /// Whether the Node object is in the input. Otherwise only the node's name is known.
     pub(in crate::import) is_described: bool,
     pub(in crate::import) zone: Option<String>,
     pub(in crate::import) labels: Vec<(String, String)>,
     pub(in crate::import) taints: Vec<Taint>,
-    /// Allocatable millicores, MiB and pods, less what its static pods take.
+    /// Allocatable millicores. Like `memory` (MiB) and `max_pods`, it excludes what static pods use.
     pub(in crate::import) cpu: Option<u32>,
     pub(in crate::import) memory: Option<u32>,
     pub(in crate::import) max_pods: Option<u32>,
     pub(in crate::import) version: Option<Version>,
     pub(in crate::import) cordoned: bool,
-    /// It has the annotation `karpenter.sh/do-not-disrupt`.
+    /// Whether the Node has the annotation `karpenter.sh/do-not-disrupt`.
     pub(in crate::import) do_not_disrupt: bool,
     pub(in crate::import) spot: Spot,
 }
@@ -49,7 +49,7 @@ const CORDON: &str = "node.kubernetes.io/unschedulable";
 /// The taints of a node whose Ready condition is False or Unknown.
 const NOT_READY: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
 
-/// A Node object, with its labels and taints read.
+/// A Node object with its parsed labels and taints.
 struct Machine<'a> {
     labels: Labels<'a>,
     taints: Vec<Taint>,
@@ -74,7 +74,7 @@ impl<'a> Machine<'a> {
     fn spot(&self) -> Spot {
         self.object.at.spot()
     }
-    /// CPU and memory that pods may ask for.
+    /// Returns the node's allocatable millicores and MiB, minus the requests of its static pods.
     fn room(&self) -> (Option<u32>, Option<u32>) {
         let at = |path: &str| cpu_and_memory(self.object.at.get(path));
         let (allocatable, capacity) = (at("status.allocatable"), at("status.capacity"));
@@ -107,7 +107,7 @@ impl<'a> Machine<'a> {
 }
 
 pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
-    // Fargate's nodes are one pod each and are nobody's to upgrade.
+    // Skip Fargate nodes: each runs one pod, and no upgrade tool replaces it.
     let fargate = ("eks.amazonaws.com/compute-type", "fargate");
     let is_machine = |object: &&Object<'_>| object.kind == Kind::Node && !object.labels().contains(&fargate);
     let mut static_pods = static_requests(objects);
@@ -174,7 +174,7 @@ fn selected_keys(objects: &[Object<'_>]) -> BTreeSet<String> {
 
 fn masters_of(nodes: &[Machine<'_>]) -> Option<Masters> {
     let first = nodes.first()?;
-    // Before taints masters were cordoned for good.
+    // Before taints existed, control-plane nodes were permanently cordoned instead.
     let is_open = |node: &&Machine<'_>| {
         !node.taints.iter().any(Taint::keeps_away) && !node.object.at.is_set("spec.unschedulable")
     };
@@ -236,10 +236,10 @@ fn is_karpenters(node: &Machine<'_>) -> bool {
     node.label("karpenter.sh/nodepool").or(node.label("karpenter.sh/provisioner-name")).is_some()
 }
 
-/// Names that a scenario keeps for the masters.
+/// Names that a node pool cannot have, because a scenario reserves them for the control plane.
 pub(super) const RESERVED: &[&str] = &["master", "masters", "cluster"];
 
-/// Taints that come and go with a node's state.
+/// Whether Kubernetes adds and removes the taint as the node's state changes.
 fn is_passing(taint: &Taint) -> bool {
     taint.key.starts_with("node.kubernetes.io/") || taint.key.starts_with("node.cloudprovider.kubernetes.io/")
 }
@@ -263,7 +263,7 @@ fn pool(name: &str, nodes: &[&Machine<'_>]) -> Pool {
         if is_karpenters(first) { sizes.max() } else { sizes.min() }.map(|size| Known::taken(size, at))
     };
     (pool.cpu, pool.memory, pool.max_pods) = (size(|it| it.cpu), size(|it| it.memory), size(|it| it.max_pods));
-    // What all of them have.
+    // The pool has the labels that all its nodes share.
     let shared = first.labels.iter().filter(|(key, value)| nodes.iter().all(|node| node.label(key) == Some(value)));
     pool.labels = Some(pairs(shared.copied()));
     let lasting = |taint: &&Taint| !is_passing(taint) && nodes.iter().all(|node| node.taints.contains(taint));

@@ -1,4 +1,4 @@
-//! Recognizes a node's pool and upgrade tool from what its provider has written on it.
+//! Recognizes a node's pool and upgrade tool from its labels, annotations and name.
 //!
 //! Sources: the providers' documentation of node labels; kops `pkg/nodelabels`; karpenter `pkg/apis/v1/labels.go`.
 
@@ -85,7 +85,7 @@ pub(super) fn tool(node: &Object<'_>) -> Option<Strategy> {
     }
 }
 
-/// The tool that a node's name suggests.
+/// The upgrade tool that a node's name suggests.
 pub(super) fn tool_by_name(node: &str) -> Option<Strategy> {
     NAMES.iter().find(|(prefix, ..)| node.starts_with(prefix)).map(|(_, name, reason)| Strategy::guessed(name, reason))
 }

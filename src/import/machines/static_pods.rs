@@ -1,4 +1,4 @@
-//! Static pods. Those of the control plane are the best source of its versions and flags.
+//! Recognizes static pods, and reads the control plane's versions and flags from them.
 
 use std::collections::BTreeSet;
 
@@ -32,12 +32,12 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
         }
     }
     cluster.settings.sort_by(|a, b| a.key.cmp(&b.key));
-    // Masters that differ in a flag: the first in the order of names speaks for all.
+    // If control-plane nodes differ in a flag, use the value of the first pod in name order.
     cluster.settings.dedup_by(|later, first| later.key == first.key);
     cluster
 }
 
-/// An etcd image with a lower major version is tagged with its distribution's Kubernetes version instead.
+/// The lowest etcd major version. An image with a lower one is tagged with its distribution's Kubernetes version.
 const ETCD_MAJOR: u16 = 2;
 /// The control plane's components. A static pod is named after one, and its mirror pod also after its node.
 const CONTROL_PLANE: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"];

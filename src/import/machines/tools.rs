@@ -19,7 +19,7 @@ impl Pool {
         self.tool.as_ref().map(|tool| tool.name.value)
     }
 
-    /// Sets a setting of the pool's tool to the field at `at`, if there is one. `convert` gives its value as TOML.
+    /// Adds the upgrade setting `key` from the field at `at`, if there is one. `convert` formats its value as TOML.
     pub(super) fn setting(&mut self, key: &str, at: Option<At<'_>>, convert: impl Fn(At<'_>) -> Option<String>) {
         let (Some(at), Some(tool)) = (at, &mut self.tool) else { return };
         match convert(at) {
@@ -35,7 +35,7 @@ impl Pool {
     }
 }
 
-/// A Go duration or a number of seconds, as TOML.
+/// Formats a Go duration or a number of seconds as TOML. `None` if it is invalid or too long.
 pub(super) fn duration(at: At<'_>) -> Option<String> {
     let text = at.text()?;
     let written = if text.bytes().all(|byte| byte.is_ascii_digit()) { format!("{text}s") } else { text.to_owned() };
@@ -82,15 +82,16 @@ pub(super) fn adopt(cluster: &mut Cluster, definitions: &[Pool]) {
     }
 }
 
-/// Cluster API's nodes name their MachineSet, which has the name of its definition between a prefix and a hash.
+/// Whether `definition` defines the live node pool. Cluster API nodes name their MachineSet, which has the name of its
+/// definition between a prefix and a hash.
 fn defines(definition: &Pool, live: &Pool) -> bool {
     let (Some(defined), Some(group)) = (&definition.group, &live.group) else { return false };
     defined == group
         || definition.tool_name() == Some("cluster-api") && format!("-{group}-").contains(&format!("-{defined}-"))
 }
 
-/// The tool for the cluster as a whole: that of the largest pool. Karpenter and Auto Mode run beside other tools, so
-/// they count only if they have all pools.
+/// Returns the cluster's upgrade tool, which is that of the largest node pool. Karpenter and EKS Auto Mode run
+/// alongside other tools, so they count only if they manage all pools.
 pub(super) fn of_pools(pools: &[Pool]) -> Option<Strategy> {
     let is_karpenters = |pool: &&Pool| matches!(pool.tool_name(), Some(KARPENTER | AUTO_MODE));
     let has_others = !pools.iter().all(|pool| is_karpenters(&pool));
@@ -100,7 +101,8 @@ pub(super) fn of_pools(pools: &[Pool]) -> Option<Strategy> {
     Some(Strategy { name: tool.name.clone(), rows: Vec::new() })
 }
 
-/// A cluster whose control plane is in the input is no managed provider's, whatever its nodes' labels suggest.
+/// Replaces managed-provider strategies in a cluster with a self-hosted control plane, whatever its node labels
+/// suggest.
 pub(super) fn self_hosted(cluster: &mut Cluster) {
     let is_managed = |name: &str| catalog::find(name).is_ok_and(|strategy| strategy.hides_etcd);
     for pool in &mut cluster.pools {
