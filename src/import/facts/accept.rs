@@ -1,4 +1,4 @@
-//! Turns `[accept]` into the scenario's `accept` list.
+//! Converts the facts file's `[accept]` table into the scenario's `accept` list.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::import::gaps::Reported;
 use crate::import::message::Message;
 use crate::import::sheet::{Table, quoted};
 
-/// The first part of the id of each finding that can be accepted.
+/// The id prefixes of the findings that can be accepted.
 const FINDING_KINDS: [&str; 3] = ["blocks", "outage", "errors"];
 
 impl Facts {
@@ -31,7 +31,7 @@ impl Facts {
                 lines += &format!("  {},  # {}\n", quoted(&entry.id), escaped(&entry.reason));
                 continue;
             }
-            // A finding is no substitute for a gap that has been closed.
+            // Suggest a finding's id only for an entry of the same kind, not for a gap that has been closed.
             let kind = entry.id.split(':').next();
             let is_finding = |id: &str| FINDING_KINDS.iter().any(|kind| id.split(':').next() == Some(kind));
             let similar = known.iter().map(String::as_str).filter(|id| id.split(':').next() == kind || !is_finding(id));

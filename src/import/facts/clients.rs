@@ -1,4 +1,4 @@
-//! Applies the facts about a workload's clients: their rates, and how they connect.
+//! Applies the facts file's entries about a workload's clients: request rates and connection handling.
 
 use super::workloads::{Entry, Matched, full_name};
 use crate::config::printed::printed_value;
@@ -9,7 +9,7 @@ use crate::import::naming::Names;
 use crate::import::sheet::{Origin, Row, quoted};
 
 const TRAFFIC: &str = "traffic.";
-/// Where clients run that are inside the cluster but not among its workloads.
+/// The `from` value of clients that run inside the cluster but not in an imported workload.
 const CLIENT_POOL: &str = "pool:clients";
 
 /// A client group, with a row for each key so that each has its own origin.
@@ -19,7 +19,7 @@ struct Group {
 }
 
 impl Group {
-    /// A group that only the facts file mentions.
+    /// Creates a client group that only the facts file mentions.
     fn new(name: String, from: &str, origin: Origin) -> Group {
         let mut group = Group { name, rows: Vec::new() };
         group.set("from", quoted(from), origin);
@@ -27,7 +27,7 @@ impl Group {
         group
     }
 
-    /// Splits a row `traffic.NAME = { ... }`.
+    /// Splits a row `traffic.NAME = { ... }` into one row per key.
     fn of(row: &Row) -> Option<Group> {
         let name = row.key.strip_prefix(TRAFFIC)?.to_owned();
         let mut sources = Sources::new();
@@ -53,12 +53,12 @@ impl Group {
         self.set(&fact.key, fact.value.clone(), fact.origin.clone());
     }
 
-    /// The name of the workload that its clients run in.
+    /// Returns the name of the calling workload, if the clients run in one.
     fn caller(&self) -> Option<&str> {
         self.get("from")?.value.trim_matches('"').strip_prefix("app:")
     }
 
-    /// The rows of the workload's table.
+    /// Fills in connection defaults, and returns the `traffic.NAME.KEY` rows for the workload's table.
     fn into_rows(mut self) -> impl Iterator<Item = Row> {
         match self.get("connections").cloned() {
             None => self.set("connections", quoted("new"), Origin::guess("the facts file gives no client type")),

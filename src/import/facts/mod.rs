@@ -19,7 +19,7 @@ use super::read::Files;
 use super::sheet::{Row, Table};
 use crate::config::{Diagnostics, Sources, nearest};
 
-/// The name of the facts file that is read without being asked for.
+/// The name of the facts file that is read automatically if it is in the input.
 pub const FACTS_FILE: &str = "rollproof-facts.toml";
 
 /// The contents of a valid facts file. Each row is a key and a value of the scenario.
@@ -32,18 +32,19 @@ pub(super) struct Facts {
     accepted: Vec<Acceptance>,
 }
 
-/// `[workload."NAMESPACE/NAME"]`.
+/// A `[workload."NAMESPACE/NAME"]` table of the facts file.
 #[derive(Clone, Debug)]
 struct WorkloadFacts {
     name: Name,
-    /// Rows of the workload's own table.
+    /// Facts about the workload's process, such as `start_up` and `on_sigterm`.
     process: Vec<Row>,
-    /// `rps` is that of the clients that are not workloads. The other rows apply to callers too.
+    /// Facts about its clients. `rps` applies only to clients that are not workloads; the other rows apply to callers
+    /// too.
     clients: Vec<Row>,
     callers: Vec<CallerFacts>,
 }
 
-/// `[workload."NAMESPACE/NAME".callers."NAMESPACE/NAME"]`.
+/// A `[workload."NAMESPACE/NAME".callers."NAMESPACE/NAME"]` table of the facts file.
 #[derive(Clone, Debug)]
 struct CallerFacts {
     name: Name,
@@ -57,7 +58,7 @@ struct Name {
     spot: Spot,
 }
 
-/// An entry of `[accept]`.
+/// An entry of the facts file's `[accept]` table: the id of an accepted gap or finding, and the reason.
 #[derive(Clone, Debug)]
 struct Acceptance {
     id: String,
@@ -66,7 +67,7 @@ struct Acceptance {
 }
 
 impl Facts {
-    /// `[objective]`, if the file has one.
+    /// Returns the `[objective]` table, if the facts file has one.
     pub(super) fn objective(&self) -> Option<Table> {
         (!self.objective.is_empty()).then(|| Table { rows: self.objective.clone(), ..Table::new("[objective]") })
     }
@@ -81,7 +82,7 @@ impl Facts {
     }
 }
 
-/// Suggests the one of `known` that `name` may stand for: a similar name, or else the same name in another namespace.
+/// Returns a "did you mean" hint from `known`: the same name in another namespace, or else a similar name.
 fn suggestion<'k>(name: &str, mut known: impl Iterator<Item = &'k str> + Clone) -> Option<String> {
     let same_name = |known: &&str| known.rsplit('/').next() == name.rsplit('/').next();
     let meant = nearest(name, known.clone()).filter(same_name).or_else(|| known.clone().find(same_name));
@@ -114,8 +115,8 @@ pub(super) fn discover(paths: &[PathBuf], exclude: &[Pattern]) -> Result<Option<
 }
 
 impl Files {
-    /// These files with facts that replace the import's assumptions. `text` is the contents of a facts file, and `name`
-    /// stands for that file in messages. Earlier facts are discarded.
+    /// Adds facts that replace the import's assumptions. `text` is the contents of a facts file, and `name` is its file
+    /// name in messages. Earlier facts are discarded.
     ///
     /// # Errors
     /// Lists every unknown key and invalid value.

@@ -1,4 +1,4 @@
-//! Reads a facts file, and reports all its mistakes at once.
+//! Parses a facts file, and reports all its errors at once.
 
 use super::{Acceptance, CallerFacts, Facts, Name, WorkloadFacts};
 use crate::base::Span;
@@ -13,7 +13,7 @@ use crate::world::spec::Role;
 
 /// The version of the file format.
 const SCHEMA: u32 = 1;
-/// The word for an objective without a limit.
+/// The value that removes a limit from the objective.
 const ANY: &str = "any";
 
 /// The values that a key accepts. They are a subset of those of the scenario's key.
@@ -31,7 +31,7 @@ enum Type {
     },
     Distribution,
     Invariants,
-    /// The inner type, or [`ANY`].
+    /// A value of the inner type, or [`ANY`] for no limit.
     Limit(&'static Type),
 }
 
@@ -142,7 +142,7 @@ impl Parser<'_> {
         }
     }
 
-    /// The rows for those of `keys` that the table has.
+    /// Validates each of `keys` that the table has, and returns it as a row.
     fn rows(&self, reader: &mut Reader<'_>, keys: &[(&'static str, Type)]) -> Vec<Row> {
         let row = |(key, kind): &(&'static str, Type)| {
             let item = reader.optional(key);
@@ -183,7 +183,7 @@ impl Parser<'_> {
         Some(WorkloadFacts { name, process, clients, callers })
     }
 
-    /// `inherited` are the rows of the enclosing table.
+    /// Reads the client keys of a workload or caller table. `inherited` are the rows of the enclosing table.
     fn clients(&self, reader: &mut Reader<'_>, inherited: &[Row]) -> Vec<Row> {
         let rows = self.rows(reader, CLIENTS);
         let has = |rows: &[Row], key: &str| rows.iter().any(|row| row.key == key);

@@ -10,7 +10,7 @@ use crate::import::sheet::{Origin, Row};
 /// The entries of a facts file that name a workload of the input.
 pub(in crate::import) struct Matched<'f> {
     pub(super) facts: &'f Facts,
-    /// By the index of the workload.
+    /// The facts about each workload, by workload index.
     pub(super) entries: BTreeMap<usize, Entry<'f>>,
 }
 
@@ -21,7 +21,7 @@ pub(super) struct Entry<'f> {
     pub(super) callers: BTreeMap<usize, &'f [Row]>,
 }
 
-/// Resolves names, and reports those that do not identify exactly one workload.
+/// Resolves workload names in the facts file, and reports those that do not identify exactly one workload.
 struct Resolver<'r> {
     facts: &'r Facts,
     /// The indexes of the workloads, by their names with and without the kind.
@@ -30,7 +30,7 @@ struct Resolver<'r> {
 }
 
 impl Resolver<'_> {
-    /// The index of the workload, unless `taken` already has an entry for it.
+    /// Returns the index of the named workload. Reports a name that is unknown, ambiguous or already in `taken`.
     fn resolve<T>(&mut self, name: &Name, apps: &[App<'_>], taken: &BTreeMap<usize, T>) -> Option<usize> {
         let error = |text: String, help: String| {
             Message::error(code::AMBIGUOUS_FACT, self.facts.place(name.spot), text).help(help)
@@ -58,7 +58,7 @@ impl Resolver<'_> {
     }
 }
 
-/// `KIND NAMESPACE/NAME`.
+/// Formats a workload as `KIND NAMESPACE/NAME`.
 pub(super) fn full_name(app: &App<'_>) -> String {
     format!("{} {}/{}", app.object.word, app.object.namespace, app.object.name)
 }
@@ -92,7 +92,7 @@ impl<'f> Matched<'f> {
                 let existing = app.table.rows.iter().position(|row| row.key == fact.key);
                 let is_assumed = existing.is_some_and(|at| matches!(app.table.rows[at].origin, Origin::Guessed(_)));
                 match existing {
-                    // A fact that outlived its hook would hide a later change to the manifest.
+                    // Applying `pre_stop` after its hook was changed or removed would hide that change to the manifest.
                     _ if fact.key == "pre_stop" && !is_assumed => {
                         let text = format!(
                             "`pre_stop` is not used, because {} has no preStop hook of unknown duration",

@@ -95,7 +95,8 @@ pub(super) const INGRESS: Schema = &[
     OTHERS,
 ];
 
-/// Sources: cloud-provider-aws and aws-load-balancer-controller, which the import of load balancers cites.
+/// Rules for the `aws-load-balancer-*` annotations of a Service. Sources: cloud-provider-aws and
+/// aws-load-balancer-controller.
 const AWS: Schema = &[
     simulated(
         "connection-draining-* healthcheck-healthy-threshold healthcheck-interval healthcheck-timeout \

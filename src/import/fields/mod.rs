@@ -48,7 +48,7 @@ pub(super) fn report<'a>(objects: &[Object<'a>], apps: &mut [App<'a>], services:
     let backends: BTreeMap<_, _> =
         services.iter().map(|it| ((it.object.namespace, it.object.name), &it.apps)).collect();
     let drained = nodes_with_pods_to_evict(objects);
-    // A workload without a template is not among `apps`.
+    // An Argo Rollout with `workloadRef` has no pod template, so it is not among `apps`.
     let is_left = |it: &&Object<'_>| it.at.get("spec.workloadRef").is_some() && it.kind == Kind::Deployment;
     for object in objects.iter().filter(|object| !makes_pods(object.kind) || is_left(object)) {
         let selected = backends.get(&(object.namespace, object.name)).filter(|_| object.kind == Kind::Service);
@@ -66,7 +66,7 @@ pub(super) fn report<'a>(objects: &[Object<'a>], apps: &mut [App<'a>], services:
     }
 }
 
-/// Includes terminating pods, which a drain also waits for. `None` if the input has no Pods.
+/// Returns the nodes on which a drain must wait for a pod, even a terminating one. `None` if the input has no Pods.
 fn nodes_with_pods_to_evict<'a>(objects: &[Object<'a>]) -> Option<BTreeSet<&'a str>> {
     let mut pods = objects.iter().filter(|object| object.kind == Kind::Pod).peekable();
     pods.peek()?;
@@ -79,10 +79,10 @@ fn is_drained(pod: &Object<'_>) -> bool {
     !stays && pod.at.get("spec.nodeName").is_some()
 }
 
-/// What the rest of the input says about an object.
+/// How an object is used, which decides whether its unsupported fields could hide a violation.
 #[derive(Clone, Copy, Debug)]
 struct Usage {
-    /// See [`Field::is_per_node`].
+    /// Whether the object's pods belong to DaemonSets; see [`Field::is_per_node`].
     is_per_node: bool,
     /// False for a workload without replicas, a Service without clients and a Node without pods to evict. Their known
     /// fields cannot hide a violation.
@@ -95,7 +95,7 @@ struct Unsupported<'a> {
     /// The keys that lead to the field, from the object's root.
     path: Vec<&'a str>,
     effect: &'static str,
-    /// Set if the field is a gap.
+    /// The suggested fix if the field is a gap, or `None` if it is only listed.
     fix: Option<&'static str>,
     spot: Spot,
 }
@@ -156,7 +156,7 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// The API server treats null, an empty string and an empty collection like an absent field.
+/// Whether the value is null, an empty string or an empty collection, which the API server treats as absent.
 fn is_empty(at: At<'_>) -> bool {
     match &at.node.value {
         Value::Scalar { text, .. } => text.is_empty() || at.node.is_null(),

@@ -5,7 +5,8 @@ use super::rule::{Field, Rule, Schema, gap, irrelevant, listed, nested, simulate
 use super::{annotations, pod};
 use crate::import::kinds::Kind;
 
-/// The rules for a kind. `None` for the kinds of other projects, whose readers report what they do not simulate.
+/// Returns the field rules for a kind. `None` for third-party kinds, whose importers report unsupported fields
+/// themselves.
 pub(super) fn schema(kind: Kind, name: &str) -> Option<Schema> {
     Some(match kind {
         Kind::Deployment if name != "Deployment" => CUSTOM_DEPLOYMENT,
@@ -57,7 +58,7 @@ const PAUSED: Rule =
     listed("paused", "rollouts of this workload are simulated as if it were not paused").when(|it| it.is_enabled());
 const STRATEGY: Schema = &[simulated("type"), nested("rollingUpdate", &[simulated("maxSurge maxUnavailable")])];
 
-/// Also ReplicaSet and ReplicationController, which have a subset of these fields.
+/// Field rules for Deployment, and for ReplicaSet and ReplicationController, which have a subset of its fields.
 const DEPLOYMENT: Schema = &[
     TYPE,
     METADATA,
@@ -74,7 +75,7 @@ const DEPLOYMENT: Schema = &[
     ),
 ];
 
-/// An Argo Rollout or an OpenShift DeploymentConfig.
+/// Field rules for an Argo Rollout or an OpenShift DeploymentConfig.
 const CUSTOM_DEPLOYMENT: Schema = &[
     TYPE,
     METADATA,
@@ -238,7 +239,7 @@ const WEBHOOKS: Schema = &[
         "webhooks",
         &[
             simulated("clientConfig failurePolicy name namespaceSelector objectSelector timeoutSeconds"),
-            // The import of webhooks lists `matchConditions`, but only for a webhook that is simulated.
+            // The webhook importer reports `matchConditions` itself, and only for a webhook that is simulated.
             simulated("matchConditions"),
             nested("rules", WEBHOOK_RULE),
             irrelevant(
@@ -251,7 +252,7 @@ const WEBHOOKS: Schema = &[
 
 const WEBHOOK_RULE: Schema = &[
     simulated("apiGroups operations scope"),
-    // A general policy engine also lists evictions, among many other resources.
+    // Only a webhook for evictions alone is a gap. A general policy engine lists them among many other resources.
     gap(
         "resources",
         "this webhook exists to refuse or delay evictions, but the simulated one allows them all",
@@ -292,7 +293,7 @@ const NODE: Schema = &[
             irrelevant("podCIDR podCIDRs", "addresses"),
         ],
     ),
-    // The status reports and never configures, so a field that a later version adds cannot change an upgrade.
+    // A Node's status configures nothing, so a field that a later version adds cannot change an upgrade.
     nested(
         "status",
         &[

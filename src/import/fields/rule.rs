@@ -1,4 +1,4 @@
-//! The vocabulary of the classification tables.
+//! The rule types and constructors that the field classification tables use.
 
 use crate::import::node::At;
 use crate::import::objects::Object;
@@ -17,7 +17,7 @@ pub(super) enum Class {
     Nested(Schema),
     /// The rest of the key, after the rule's prefix, is looked up in these rules.
     Prefixed(Schema),
-    /// Unsupported, but conservative or covered by an assumption, so it is only listed.
+    /// Unsupported, but ignoring it is conservative or covered by an assumption, so it is only listed.
     Listed { effect: &'static str },
     /// Unsupported, and could hide a violation.
     Gap { effect: &'static str, fix: &'static str },
@@ -49,13 +49,13 @@ impl Field<'_> {
     }
 }
 
-/// Classifies some fields.
+/// Assigns a class to the fields with the given names.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rule {
     /// Field names, separated by spaces. A name may start or end with `*`, which matches any text.
     names: &'static str,
     pub(super) class: Class,
-    /// False if the value is the default, or is harmless for this object.
+    /// Decides whether to report the field. Returns false if the value is the default or is harmless for this object.
     pub(super) applies: fn(&Field<'_>) -> bool,
 }
 
@@ -97,7 +97,7 @@ pub(super) const fn simulated(names: &'static str) -> Rule {
     Rule::new(names, Class::Simulated)
 }
 
-/// The reason is for the reader of the table.
+/// Marks fields that cannot affect an upgrade. `reason` only documents the rule.
 pub(super) const fn irrelevant(names: &'static str, reason: &'static str) -> Rule {
     assert!(!reason.is_empty(), "an irrelevant field needs a reason");
     Rule::new(names, Class::Irrelevant)
@@ -107,7 +107,7 @@ pub(super) const fn nested(names: &'static str, schema: Schema) -> Rule {
     Rule::new(names, Class::Nested(schema))
 }
 
-/// `pattern` is one prefix, followed by `*`.
+/// Classifies the keys with a prefix by looking up the rest in `schema`. `pattern` is the prefix followed by `*`.
 pub(super) const fn prefixed(pattern: &'static str, schema: Schema) -> Rule {
     Rule::new(pattern, Class::Prefixed(schema))
 }

@@ -1,4 +1,4 @@
-//! Checks the tables against the API server's OpenAPI schema. `api_fields.txt` says how it is generated.
+//! Checks the field rules against the API server's OpenAPI schema. `api_fields.txt` says how it is generated.
 
 use std::collections::BTreeMap;
 

@@ -14,16 +14,17 @@ use super::schema;
 use crate::import::kinds::Kind;
 use crate::import::message::{Message, code};
 
-/// Hex digits of the rules' hash in the role's name. Estimate: enough for the few roles of one cluster.
+/// The number of hash digits in the ClusterRole's name. An estimate: enough for the few roles of one cluster.
 const NAME_HASH_DIGITS: usize = 6;
 
 pub(super) struct Report {
     pub(super) warnings: Vec<Message>,
-    /// YAML for `kubectl apply`.
+    /// A ClusterRole and binding that grant the denied kinds, as YAML for `kubectl apply`.
     pub(super) cluster_role: Option<String>,
 }
 
-/// `workload_owners` holds kinds as `Kind.group`. `openapi` is called at most once, and only if a schema is needed.
+/// Builds the warnings and the ClusterRole for the resources that were not listed. `workload_owners` holds kinds as
+/// `Kind.group`. `openapi` is called at most once, and only if a schema is needed.
 pub(super) fn report(
     unlisted: &[Unlisted<'_>],
     workload_owners: &BTreeSet<String>,
@@ -71,7 +72,7 @@ pub(super) fn unavailable_group(group: &str) -> Message {
 
 /// A ClusterRole for the denied resources.
 struct Role<'a> {
-    /// Depends on the rules and the user, so that applying a later role does not replace an earlier one.
+    /// Contains a hash of the rules and the user, so that applying a later role does not replace an earlier one.
     name: String,
     /// Resource names by API group.
     rules: BTreeMap<&'a str, BTreeSet<&'a str>>,
@@ -91,7 +92,7 @@ impl<'a> Role<'a> {
         Role { name: format!("rollproof-reader-{}", &hash[..NAME_HASH_DIGITS]), rules, user }
     }
 
-    /// Names from the cluster are written as JSON, which is valid YAML whatever characters they contain.
+    /// Renders the ClusterRole and its binding. Names from the cluster are quoted as JSON, which is always valid YAML.
     fn manifests(&self) -> String {
         let name = &self.name;
         let header =

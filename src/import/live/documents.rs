@@ -1,4 +1,4 @@
-//! Turns kubectl's Lists into one document per object, so that a location names the object: the Lists are never saved.
+//! Splits kubectl's Lists into one document per object. The Lists are never saved, so locations must name the object.
 
 use std::collections::BTreeSet;
 
@@ -6,16 +6,16 @@ use crate::import::node::{At, Node, Value};
 use crate::import::parse::parse;
 use crate::import::read::{Document, Files};
 
-/// Stands for the cluster in locations, as in `<cluster>/Deployment/shop/web:12`. The line number is that of
-/// `kubectl get deployment web -n shop -o json`.
+/// The file name prefix of live objects in locations, as in `<cluster>/Deployment/shop/web:12`. The line number is that
+/// of `kubectl get deployment web -n shop -o json`.
 pub(super) const NAME: &str = "<cluster>";
 
 /// Cluster API puts this annotation on the Nodes that it manages, and the same label on a cluster's objects.
 const CLUSTER_NAME: &str = "cluster.x-k8s.io/cluster-name";
-/// The Node annotation with the namespace of those objects.
+/// The Node annotation that holds the namespace of the cluster's Cluster API objects.
 const CLUSTER_NAMESPACE: &str = "cluster.x-k8s.io/cluster-namespace";
 
-/// kubectl printed something other than one complete List.
+/// The error when kubectl prints something other than one complete List.
 #[derive(Debug)]
 pub(super) struct NotAList;
 
@@ -77,7 +77,8 @@ impl ClusterApiName {
     }
 }
 
-/// A Cluster API management cluster stores the definitions of other clusters, which its own upgrade does not touch.
+/// Whether a Cluster API object belongs to a cluster other than `own`. A management cluster stores such definitions,
+/// and its own upgrade does not touch them.
 fn describes_another_cluster(object: At<'_>, own: Option<&ClusterApiName>) -> bool {
     if !group(object).ends_with("cluster.x-k8s.io") {
         return false;

@@ -20,9 +20,9 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(120);
 /// Limit for every other call. Estimate: enough for 150,000 pods.
 const CALL_LIMIT: Duration = Duration::from_secs(1800);
 
-/// Starts an error that the API server returned. The rest of the line can quote an object.
+/// The prefix of an error that the API server returned. The rest of the line can quote an object.
 const SERVER_ERROR: &str = "Error from server";
-/// Starts of errors about the connection or the login, which never quote an object.
+/// Prefixes of errors about the connection or the login, which never quote an object.
 const CONNECTION_ERRORS: [&str; 3] =
     ["Unable to connect to the server", "The connection to the server", "error: You must be logged in"];
 /// Precedes the aggregated APIs that did not answer, each as `GROUP/VERSION: cause`.
@@ -124,7 +124,7 @@ impl<'a> Kubectl<'a> {
         }
     }
 
-    /// The cluster's OpenAPI v2 document, which every authenticated user may read. Empty if it is unavailable.
+    /// Fetches the cluster's OpenAPI v2 document, which every authenticated user may read. Empty if it is unavailable.
     pub(super) fn openapi(&self) -> Vec<u8> {
         let output = self.run(&["get", "--raw=/openapi/v2"], CALL_LIMIT).ok();
         output.filter(|output| output.succeeded).map(|output| output.stdout).unwrap_or_default()
@@ -141,14 +141,14 @@ impl<'a> Kubectl<'a> {
         program::run(&mut command, limit, self.stop).map_err(|error| error.message("kubectl", &self.place()))
     }
 
-    /// The lines of stderr that may report a failure. An unknown line counts as one, so that a list that broke off
-    /// is never taken for complete.
+    /// The lines of stderr that may report a failure. An unknown line counts as one, so that an interrupted list is
+    /// never mistaken for a complete one.
     fn errors<'o>(&self, output: &'o Output) -> impl Iterator<Item = &'o str> {
         let is_harmless = |line: &str| line.is_empty() || line.starts_with("Warning:") || is_log_line(line);
         output.stderr.lines().map(str::trim).filter(move |line| !is_harmless(line) && !self.notices.contains(*line))
     }
 
-    /// For calls that read no objects, whose errors are therefore safe to show.
+    /// Builds the error for a call that reads no objects, whose stderr is therefore safe to show.
     fn connection_failed(&self, output: &Output) -> Message {
         let cause = self.errors(output).collect::<Vec<_>>().join("; ");
         let help = match cause.contains("context") && cause.contains("does not exist") {
@@ -159,7 +159,7 @@ impl<'a> Kubectl<'a> {
         self.error(format!("kubectl cannot read the cluster: {cause}")).help(help)
     }
 
-    /// Shows only those parts of the errors that cannot quote an object.
+    /// Builds the error for a failed list, with only the parts of stderr that cannot quote an object.
     fn list_failed(&self, names: &str, errors: &[&str]) -> Message {
         let connection = errors.iter().find(|line| CONNECTION_ERRORS.iter().any(|start| line.starts_with(start)));
         let status = || errors.iter().rfind(|line| line.starts_with(SERVER_ERROR))?.split(':').next();
@@ -184,7 +184,7 @@ fn is_log_line(line: &str) -> bool {
     date.is_some_and(|(date, _)| date.len() == "MMDD".len() && date.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
-/// The resource that an error line denies, from `User "jo" cannot list resource "nodes" in API group ""`.
+/// Parses the denied resource from an error such as `User "jo" cannot list resource "nodes" in API group ""`.
 fn forbidden<'r>(line: &str, resources: &[&'r Resource]) -> Option<Unlisted<'r>> {
     let message = line.strip_prefix(SERVER_ERROR)?.strip_prefix(" (Forbidden)")?;
     let quoted_after = |words: &str| {
@@ -192,7 +192,7 @@ fn forbidden<'r>(line: &str, resources: &[&'r Resource]) -> Option<Unlisted<'r>>
         serde_json::Deserializer::from_str(rest).into_iter::<String>().next()?.ok()
     };
     let resource = match resources {
-        // A proxy or an authorization webhook may use other words.
+        // With one resource, do not parse the message: a proxy or an authorization webhook may word it differently.
         &[only] => only,
         _ => {
             let (name, group) = (quoted_after("cannot list resource ")?, quoted_after(" in API group ")?);

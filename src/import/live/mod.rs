@@ -19,13 +19,14 @@ use kubectl::{Kubectl, Listing};
 pub use resources::GATHER;
 use resources::Resource;
 
-/// Custom resources in one `kubectl get`. Estimate: their names stay below Windows' limit of 32,767 characters.
+/// The maximum number of custom resources in one `kubectl get`. An estimate that keeps the command line below Windows'
+/// limit of 32,767 characters.
 const RESOURCES_PER_CALL: usize = 200;
 
 /// Only warnings about pods can report a failed hook, and a busy cluster has very many other Events.
 const EVENT_FILTER: &str = "--field-selector=type=Warning,involvedObject.kind=Pod";
 
-/// What a live cluster tells besides its objects.
+/// Information from a live cluster other than its objects.
 #[derive(Clone, Debug)]
 pub(super) struct Live {
     pub(super) server_version: ServerVersion,

@@ -67,7 +67,7 @@ const SKIPPED_GROUPS: [&str; 6] = [
 /// A resource that the cluster can list.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Resource {
-    /// Empty for the core group.
+    /// The API group. Empty for the core group.
     pub(super) group: String,
     /// The plural that RBAC rules use, such as `deployments`.
     pub(super) name: String,
@@ -127,7 +127,7 @@ pub(super) fn argument(resources: &[&Resource]) -> String {
     resources.iter().map(|resource| resource.qualified_name()).collect::<Vec<_>>().join(",")
 }
 
-/// What a cluster serves.
+/// The API resources that a cluster serves.
 #[derive(Debug)]
 pub(super) struct Discovery {
     served: BTreeSet<Resource>,

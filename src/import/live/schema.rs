@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// A field at any depth whose lower-case name contains one of these asks for pods.
+/// Substrings of lower-case field names, at any depth, that suggest that a resource declares pods.
 const POD_WORDS: [&str; 7] = ["replica", "instances", "nodecount", "containers", "podtemplate", "podspec", "image"];
 
 /// Fields directly under `spec` that operators use for a pod count or a pod template.
@@ -29,7 +29,7 @@ pub(super) fn kinds_without_pods(openapi: &[u8]) -> BTreeSet<String> {
     may_have_pods.into_iter().filter(|(_, may)| !may).map(|(kind, _)| kind).collect()
 }
 
-/// An object or a `spec` that lists no fields is free-form, so it may hold anything.
+/// Whether a kind's schema could declare pods. An object or `spec` without listed fields is free-form, so it could.
 fn may_run_pods(object: &Value) -> bool {
     let is_free_form = |schema: &Value| schema["properties"].as_object().is_none_or(serde_json::Map::is_empty);
     let spec = &object["properties"]["spec"];
