@@ -12,25 +12,26 @@ use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::selector::Selector;
 
-// The first minor versions that enable each feature by default.
-/// `policy/v1`. Source: KEP-85.
+/// The first Kubernetes minor version with `policy/v1`. Source: KEP-85.
 const POLICY_V1_MINOR: u16 = 21;
-/// `unhealthyPodEvictionPolicy`. Source: KEP-3017.
+/// The first minor version that enables `unhealthyPodEvictionPolicy` by default. Source: KEP-3017.
 const EVICTION_POLICY_MINOR: u16 = 27;
-/// `topologySpreadConstraints`. Source: KEP-895.
+/// The first minor version that enables `topologySpreadConstraints` by default. Source: KEP-895.
 const SPREAD_MINOR: u16 = 18;
-/// `nodeTaintsPolicy`. Source: kubernetes.io, Pod Topology Spread Constraints.
+/// The first minor version that enables `nodeTaintsPolicy` by default. Source: kubernetes.io, Pod Topology Spread
+/// Constraints.
 const TAINTS_POLICY_MINOR: u16 = 26;
-/// `matchLabelKeys` of a topology spread constraint. Source: kubernetes.io, Pod Topology Spread Constraints.
+/// The first minor version that enables `matchLabelKeys` in topology spread constraints by default. Source:
+/// kubernetes.io, Pod Topology Spread Constraints.
 const SPREAD_LABEL_KEYS_MINOR: u16 = 27;
-/// `matchLabelKeys` of a pod affinity term. Source: KEP-3633.
+/// The first minor version that enables `matchLabelKeys` in pod affinity terms by default. Source: KEP-3633.
 const AFFINITY_LABEL_KEYS_MINOR: u16 = 31;
 
 const BUDGET_REASON: &str = "Limits how many pods a node drain may evict before their replacements are Ready.";
 const TAINTS_REASON: &str = "Does not count cordoned nodes, which would keep replacement pods Pending.";
 const REVISION_REASON: &str = "Counts only pods of the same revision, so that it also holds after a rolling update.";
 
-/// The fields of an autoscaler with its minimum and maximum.
+/// Returns the paths of an autoscaler's minimum and maximum replica fields.
 fn bounds(autoscaler: &Object<'_>) -> [&'static str; 2] {
     match autoscaler.kind == Kind::ScaledObject {
         true => ["spec.minReplicaCount", "spec.maxReplicaCount"],
@@ -48,7 +49,8 @@ fn revision_label(app: &App<'_>) -> Option<&'static str> {
 }
 
 impl<'a> Planner<'_, 'a> {
-    /// KEDA creates a HorizontalPodAutoscaler from its ScaledObject, so the ScaledObject comes first.
+    /// Finds the workload's autoscaler. KEDA generates an HPA from its ScaledObject, so a ScaledObject takes
+    /// precedence.
     fn autoscaler(&self, app: &App<'a>) -> Option<Object<'a>> {
         let mut all = [Kind::ScaledObject, Kind::Autoscaler]
             .into_iter()
@@ -56,7 +58,7 @@ impl<'a> Planner<'_, 'a> {
         all.find(|it| it.at.text_at("spec.scaleTargetRef.name") == Some(app.object.name)).copied()
     }
 
-    /// Raises a count that defaults to 1 or less.
+    /// Returns an edit that raises the replica count at `path` to `count`, if it is lower or unset.
     fn raise(&self, object: &Object<'a>, path: &str, count: u64, reason: &str) -> Option<Edit> {
         (self.current(object).count_at(path) < Some(count)).then(|| Edit::set(Path::new(path), count, reason))
     }
@@ -92,7 +94,7 @@ impl<'a> Planner<'_, 'a> {
             let selector = budget.at.get("spec.selector").map(Selector::of);
             selector.is_some_and(|it| it.fits(&app.labels) || app.pods.iter().any(|pod| it.fits(&pod.labels())))
         };
-        // An object without a namespace may be deployed to any.
+        // An object without a namespace may be deployed to any namespace.
         let has_namespace = |object: &Object<'_>| object.at.get("metadata.namespace").is_some();
         let may_meet =
             |it: &&Object<'_>| it.namespace == app.object.namespace || has_namespace(it) != has_namespace(&app.object);

@@ -17,7 +17,7 @@ const DRAINING_REASON: &str = "Lets requests in flight finish when the load bala
 const CHECK_REASON: &str = "Changes how quickly the load balancer notices that a target has started or stopped.";
 const NO_SETTING: &str = "The input has no field for that, so configure it at your cloud provider.";
 
-/// A Service behind a load balancer, and the Ingress that asks for the load balancer, if any.
+/// A Service behind a load balancer, and the Ingress that creates the load balancer, if any.
 #[derive(Clone, Copy)]
 struct Backend<'a> {
     service: Object<'a>,
@@ -135,7 +135,8 @@ impl<'a> Planner<'_, 'a> {
         Ok(Steps::of(config, [Edit::set(Path::new("spec").join(&field), value, reason)]))
     }
 
-    /// A patch never adds the Namespace: deleting the kustomization would then delete everything in it.
+    /// Labels the workload's Namespace to enable AWS readiness gates. A patch never adds the Namespace, because
+    /// deleting the kustomization would then delete everything in it.
     fn readiness_gate(&self, subject: &Subject<'_, 'a>) -> Result<Steps<'a>, Obstacle> {
         let (workload, [controller_label, auto_mode_label]) = (subject.app.object, GATE_LABELS);
         let is_auto_mode = |object: &Object<'_>| {
@@ -197,7 +198,7 @@ fn classic_elb(change: &BalancerChange) -> Option<Vec<Edit>> {
     }
 }
 
-/// Azure has no timeout, and one threshold for both directions.
+/// Edits the health probe annotations of an Azure load balancer, which has no timeout and only one threshold.
 fn azure(change: &BalancerChange) -> Option<Vec<Edit>> {
     const CHECKS: [Option<&str>; 4] =
         [Some("health-probe-interval"), None, Some("health-probe-num-of-probe"), Some("health-probe-num-of-probe")];

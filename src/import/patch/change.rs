@@ -1,4 +1,4 @@
-//! The scenario keys that stand for fields of Kubernetes objects, and what changing each means in those objects.
+//! Translates a new value for a scenario key into the change that it means for Kubernetes objects.
 
 use toml::{Table, Value};
 
@@ -8,9 +8,9 @@ use crate::config::quantity::span;
 /// A new value for a key of an imported scenario.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
-    /// Such as `app.web.pre_stop`.
+    /// The dotted key, such as `app.web.pre_stop`.
     pub(crate) path: String,
-    /// As TOML.
+    /// The new value, formatted as TOML.
     pub(crate) value: String,
 }
 
@@ -23,15 +23,15 @@ pub(super) enum Change {
     Budget(Fields),
     Grace(u64),
     PreStop(u64),
-    /// The kind of handler, which the Kubernetes version decides.
+    /// Changes the preStop handler type, which is chosen by Kubernetes version.
     PreStopKind,
-    /// The probe's timing.
+    /// Adds a readiness probe, or sets these timing fields on the existing one.
     Readiness(Fields),
-    /// The probe's timing.
+    /// Adds a startup probe, or sets these timing fields on the existing one.
     Startup(Fields),
     Spread(Topology),
     OnePerHost,
-    /// A field of the workload's topology spread constraints.
+    /// Sets fields of the workload's topology spread constraints.
     SpreadField(Fields),
     NativeSidecar,
     SidecarDrain(u64),
@@ -76,7 +76,8 @@ pub(super) enum BalancerChange {
     CutDeregistered(bool),
     KeepUnhealthy,
     ReadinessGate,
-    /// `index` is that of the key in [`CHECK_KEYS`](crate::import::apps::balancers::CHECK_KEYS).
+    /// Changes a health check setting. `index` is its position in
+    /// [`CHECK_KEYS`](crate::import::apps::balancers::CHECK_KEYS).
     HealthCheck {
         index: usize,
         value: u64,
@@ -88,13 +89,13 @@ fn count(value: &Value) -> Option<u64> {
     u64::try_from(value.as_integer()?).ok()
 }
 
-/// Rounds up, because Kubernetes counts in whole seconds.
+/// Parses a duration and rounds it up, because Kubernetes fields take whole seconds.
 fn seconds(value: &Value) -> Option<u64> {
     Some(span(value.as_str()?).ok()?.as_nanos().div_ceil(1_000_000_000))
 }
 
 impl Change {
-    /// The change that setting `key` of an `[app.NAME]` table stands for.
+    /// Returns the change that corresponds to setting `key` of an `[app.NAME]` table to `value`.
     pub(super) fn of(key: &str, value: &str) -> Option<Change> {
         let value = format!("value = {value}").parse::<Table>().ok()?.remove("value")?;
         let only = |key: &str| Table::from_iter([(key.to_owned(), value.clone())]);

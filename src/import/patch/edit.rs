@@ -77,7 +77,8 @@ fn child<'n>(at: At<'n>, step: &Step) -> Option<At<'n>> {
 #[derive(Clone, Debug)]
 pub(super) struct Edit {
     pub(super) path: Path,
-    /// `Null` removes the field. A mapping must not replace another, because a merge patch would merge the two.
+    /// The new value, or `Null` to remove the field. A mapping must not replace another, because a merge patch would
+    /// merge the two.
     value: Yaml,
     /// Why the field changes. Empty if the previous edit's reason covers it.
     reason: String,
@@ -122,7 +123,7 @@ fn root(node: &Node) -> At<'_> {
     At { file: 0, node }
 }
 
-/// All steps but the last exist in `node`.
+/// Sets the field at `steps` to `value`. All steps but the last must exist in `node`.
 fn apply(node: &mut Node, steps: &[Step], value: &Yaml) {
     let Some((step, rest)) = steps.split_first() else { return *node = value.to_node(node.line) };
     match (&mut node.value, step) {
@@ -210,7 +211,7 @@ impl<'a> Edited<'a> {
     }
 }
 
-/// Adds an edit to a merge patch. `original` is the part of the object that `patch` stands for.
+/// Adds an edit to a merge patch. `original` is the part of the object that corresponds to `patch`.
 fn merge(patch: &mut Yaml, original: Option<At<'_>>, steps: &[Step], edit: &Edit) -> Option<()> {
     let (step, rest) = steps.split_first()?;
     let below = original.and_then(|at| child(at, step));

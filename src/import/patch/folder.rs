@@ -26,11 +26,12 @@ pub(crate) struct ObjectFile {
     pub(crate) kubectl: Vec<String>,
     /// Whether applying it replaces running pods.
     pub(crate) restarts_pods: bool,
-    /// Its entry in the component's `patches`. `None` for a new object.
+    /// The file's entry in the kustomize component's `patches`. `None` for a new object.
     entry: Option<Yaml>,
 }
 
-/// The files in the order in which they are applied. Workloads come last, so that their new pods find the rest.
+/// Returns the patch files in the order of application. Workloads come last, so that their new pods see the other
+/// changes.
 pub(super) fn object_files(planner: &Planner<'_, '_>) -> Vec<ObjectFile> {
     let mut namesakes: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     planner.input.objects.iter().for_each(|object| *namesakes.entry((object.word, object.name)).or_default() += 1);
@@ -60,7 +61,7 @@ fn new_budget(budget: &NewBudget<'_>, names: &mut Names) -> ObjectFile {
     }
 }
 
-/// `is_unique` says that no other object has the same kind and name.
+/// Builds the patch file for an edited object. `is_unique` is true if no other object has the same kind and name.
 fn patch(edited: &Edited<'_>, is_unique: bool, names: &mut Names) -> ObjectFile {
     let object = &edited.object;
     let kind = match object.kind {
@@ -100,7 +101,7 @@ fn resource(edited: &Edited<'_>) -> String {
     }
 }
 
-/// Selects the object for kustomize, which reads the name as a regular expression.
+/// Builds the `target` of a kustomize patch. The name is escaped, because kustomize reads it as a regular expression.
 fn target(object: &Object<'_>, is_unique: bool) -> Yaml {
     let escape = |c: char| if c.is_alphanumeric() || c == '-' { c.to_string() } else { format!("\\{c}") };
     let mut fields = Vec::new();
@@ -130,7 +131,8 @@ fn with_header(object: &Object<'_>, fields: Vec<Entry>) -> Yaml {
     Yaml::Map(header.into_iter().chain(rest).collect())
 }
 
-/// All files of the folder, as names and contents. `manual` are the instructions for the changes that it lacks.
+/// Returns the name and contents of each file in the patch folder. `manual` are instructions for the changes that must
+/// be made by hand.
 pub(crate) fn folder(objects: &[ObjectFile], manual: &[&str]) -> Vec<(String, String)> {
     let mut files = vec![("kustomization.yaml".to_owned(), component(objects, manual))];
     files.extend(objects.iter().map(|file| (file.name.clone(), file.text.clone())));
@@ -143,7 +145,7 @@ fn component(objects: &[ObjectFile], manual: &[&str]) -> String {
     let patches: Vec<Yaml> = objects.iter().filter_map(|file| file.entry.clone()).collect();
     let mut fields =
         vec![Entry::new("apiVersion", "kustomize.config.k8s.io/v1alpha1"), Entry::new("kind", "Component")];
-    // kustomize refuses a component that has neither field.
+    // kustomize rejects a component that has neither `resources` nor `patches`.
     if patches.is_empty() || patches.len() < objects.len() {
         fields.push(Entry::new("resources", Yaml::texts(resources)));
     }

@@ -43,25 +43,25 @@ pub(super) struct Resolved<'r, 'a> {
     pub(super) version: Version,
 }
 
-/// Is called once during an import.
+/// A callback that receives the resolved objects once during an import.
 pub(super) type Inspect<'f> = &'f mut dyn FnMut(&Resolved<'_, '_>);
 
-/// What became of a [`Request`].
+/// The result of planning a patch for one [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Patched,
     /// A patch cannot make the change safely. The text says what to do, and why.
     Manual(String),
-    /// The key stands for no field of a workload, Service, autoscaler or PodDisruptionBudget.
+    /// The key corresponds to no field of a workload, Service, autoscaler or PodDisruptionBudget.
     Unknown,
 }
 
 /// The patches for a list of requests.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Draft {
-    /// In the order of the requests.
+    /// The outcome of each request, in the order of the requests.
     pub(crate) outcomes: Vec<Outcome>,
-    /// In the order in which they are applied.
+    /// The patch files, in the order in which they are applied.
     pub(crate) objects: Vec<ObjectFile>,
     /// What a reviewer has to check, each with the objects that it applies to.
     pub(crate) notes: BTreeMap<String, Vec<String>>,
@@ -71,7 +71,7 @@ pub(crate) struct Draft {
     pub(crate) sources: Vec<String>,
 }
 
-/// Plans the patches. They use no field that is newer than `version`.
+/// Plans the patches for `requests`. They use no field that is newer than Kubernetes `version`.
 ///
 /// # Errors
 /// If the input cannot be imported.
@@ -110,8 +110,8 @@ fn patched(files: &Files, planner: &Planner<'_, '_>) -> Files {
     patched
 }
 
-/// The edited object once its controller has reacted. The import takes the missing pods of a live workload for pods
-/// that cannot be created, which is wrong for the new replicas of a healthy one.
+/// Returns the edited object as it would be after its rollout. Drops `status` if a healthy workload gains replicas,
+/// because the import would treat the missing pods as pods that cannot be created.
 fn rolled_out(edited: &Edited<'_>) -> Node {
     let mut node = edited.node.clone();
     let (before, after) = (edited.object.at, At { file: 0, node: &edited.node });

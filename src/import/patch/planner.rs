@@ -30,7 +30,7 @@ const DEPLOYERS: [(&[&str], &str); 2] = [
 /// Why a patch cannot make a change, as one or more sentences.
 pub(super) type Obstacle = String;
 
-/// What a patch does for one change. It is applied as a whole or not at all.
+/// The edits, new PodDisruptionBudget and notes for one change. They are applied together or not at all.
 #[derive(Debug, Default)]
 pub(super) struct Steps<'a> {
     pub(super) edits: Vec<(Object<'a>, Edit)>,
@@ -64,7 +64,7 @@ pub(super) struct Subject<'r, 'a> {
     pub(super) services: Vec<&'r Service<'a>>,
 }
 
-/// The input, and the patches that were planned so far.
+/// Plans patches. Holds the input and the edits that were planned so far.
 pub(super) struct Planner<'r, 'a> {
     pub(super) input: &'r Resolved<'r, 'a>,
     /// The oldest version among the API server and the kubelets.
@@ -238,7 +238,7 @@ fn deployer_note(object: &Object<'_>) -> Option<&'static str> {
     marked.or(is_helm.then_some(&DEPLOYERS[0])).map(|(_, note)| *note)
 }
 
-/// What is unusual about the rollout of a new pod template.
+/// Returns a warning if changing the pod template would not replace all pods, or would stop them all at once.
 fn rollout_note(workload: &Object<'_>) -> Option<&'static str> {
     let is_held_back = workload.kind == Kind::ReplicaSet
         || workload.at.is_set("spec.paused")

@@ -67,11 +67,11 @@ fn may_hold_secret(text: &str) -> bool {
     SECRET_WORDS.iter().any(|word| text.contains(word))
 }
 
-/// The edits of one container's hook.
+/// The edits to one container's preStop hook.
 #[derive(Default)]
 struct HookEdits {
     edits: Vec<Edit>,
-    /// Seconds that were put before other work of the hook, which must keep its share of the grace period.
+    /// Seconds of sleep inserted before the hook's other commands. The grace period must grow by as much.
     inserted: u64,
     /// Whether the hook starts to depend on the image's `sleep` program.
     needs_program: bool,
@@ -89,7 +89,8 @@ impl<'a> Planner<'_, 'a> {
             .then(|| Edit::set(Path::pod("terminationGracePeriodSeconds"), seconds, reason))
     }
 
-    /// Also raises the grace period if necessary: the API server rejects a `sleep` action that exceeds it.
+    /// Makes the serving containers' preStop hooks sleep for `seconds`. Also raises the grace period if necessary,
+    /// because the API server rejects a `sleep` action that exceeds it.
     pub(super) fn pre_stop(&self, subject: &Subject<'_, 'a>, seconds: u64) -> Result<Steps<'a>, Obstacle> {
         let app = subject.app;
         let hooks = subject.servers().into_iter().map(|server| self.hook(server, seconds));
@@ -225,7 +226,7 @@ fn extend_hook(server: Server<'_>, hook: At<'_>, seconds: u64) -> Option<HookEdi
     };
     let command: Vec<&str> = hook.list("exec.command").map(At::text).collect::<Option<_>>()?;
     let [shell, flag, script] = command[..] else { return (slept >= seconds).then(HookEdits::default) };
-    // The import keeps no text of a very long script.
+    // The parser replaces a very long script with an empty string.
     if !hooks::runs_script(shell, flag) || script.is_empty() || may_hold_secret(script) || lacks_sleep(server.at) {
         return None;
     }
@@ -251,7 +252,7 @@ fn extend_hook(server: Server<'_>, hook: At<'_>, seconds: u64) -> Option<HookEdi
 /// A new readiness probe.
 struct Probe {
     fields: Vec<Entry>,
-    /// Continues the comment above the probe.
+    /// A sentence that is appended to the YAML comment above the probe.
     caveat: &'static str,
     note: Option<&'static str>,
 }
@@ -259,7 +260,7 @@ struct Probe {
 /// The handler and timeout of a probe, if it has one of these handlers and can be copied.
 fn copied_check(probe: At<'_>, handlers: &[&str]) -> Option<Vec<Entry>> {
     let (key, handler) = handlers.iter().find_map(|key| Some((key, probe.key(key)?)))?;
-    // The arguments of a command are text even if they look like numbers. The import keeps no text of a very long one.
+    // Command arguments stay strings even if they look like numbers. An empty one was too long for the parser to keep.
     let command: Vec<&str> =
         handler.list("command").map(|word| word.text().filter(|it| !it.is_empty())).collect::<Option<_>>()?;
     let handler = if command.is_empty() { Yaml::of(handler) } else { Yaml::map([("command", Yaml::texts(command))]) };

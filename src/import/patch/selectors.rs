@@ -48,7 +48,8 @@ impl<'a> Terms<'a> {
         Selector::of(At { file: 0, node: &self.to_yaml().to_node(1) })
     }
 
-    /// Adds a term that pods with the labels `own` meet and pods with the labels `other` do not.
+    /// Adds a requirement that matches pods with the labels `own` but not those with `other`. `None` if no stable label
+    /// differs.
     fn exclude(&mut self, own: &Labels<'a>, other: &Labels<'a>) -> Option<()> {
         let stable = |label: &&(&str, &str)| is_stable_label(label.0);
         if let Some(label) = own.iter().filter(stable).find(|label| !other.contains(label)) {

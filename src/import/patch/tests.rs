@@ -51,13 +51,14 @@ fn patched_on(minor: u16, manifests: &str, sets: &[&str]) -> Patched {
     Patched { draft, imported }
 }
 
-/// `sets` are keys of `app.web`, or whole paths with `:` for `.`, each with `=` and its value.
+/// Patches `manifests`. Each of `sets` is `KEY=VALUE`, where `KEY` is a key of `app.web` or a full path with `:` for
+/// `.`.
 fn patched(manifests: &str, sets: &[&str]) -> Patched {
     patched_on(33, manifests, sets)
 }
 
 impl Patched {
-    /// A file without its comments.
+    /// Returns the contents of a patch file without its comments.
     fn file(&self, name: &str) -> String {
         let files = folder(&self.draft.objects, &[]);
         let (_, text) = files.iter().find(|file| file.0 == name).unwrap_or_else(|| panic!("{files:#?}"));
@@ -68,13 +69,13 @@ impl Patched {
         self.draft.objects.iter().map(|file| file.name.as_str()).collect()
     }
 
-    /// A key of `app.web` after the patch.
+    /// Returns the value of a key of `[app.web]` after the patch.
     fn value(&self, key: &str) -> &str {
         let mut rows = self.imported.tables.iter().filter(|it| it.header == "[app.web]").flat_map(|it| &it.rows);
         rows.find(|row| row.key == key).map_or("unset", |row| &row.value)
     }
 
-    /// The instruction for the only change, which must have left the input alone.
+    /// Returns the manual instruction for the only request, and asserts that nothing was patched.
     fn manual(&self) -> &str {
         let ([Outcome::Manual(instruction)], []) = (&self.draft.outcomes[..], &self.draft.objects[..]) else {
             panic!("{:#?}", self.draft.outcomes)
