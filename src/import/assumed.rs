@@ -1,4 +1,4 @@
-//! Writes `[assumed]`, which lists the guessed values whose effect on the verdict is tested.
+//! Writes the scenario's `[assumed]` table, which lists the assumed values whose effect on the verdict is tested.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -13,10 +13,10 @@ const HEAD: &str = "
 # change the value above. If an assumed value is correct, delete its entry.
 [assumed]
 ";
-/// A scenario's defaults for keys that the import leaves out.
+/// The scenario's default values for keys that the import does not write.
 const DEFAULT_START_UP: &str = "start_up = { uniform = [\"500ms\", \"2s\"] }";
 const DEFAULT_CONNECTIONS: &str = "connections = \"new\", idempotent = true";
-/// The topic of each guessed row of a workload.
+/// Pairs of an `[assumed]` topic and the workload key that it covers.
 const WORKLOAD_ROWS: [(&str, &str); 4] = [
     ("load-balancer", "load_balancer.preset"),
     ("pre-stop", "pre_stop"),
@@ -24,7 +24,7 @@ const WORKLOAD_ROWS: [(&str, &str); 4] = [
     ("start-up", "start_up"),
 ];
 
-/// The quoted names of the subjects, by topic and then by the assumed keys and values.
+/// The contents of `[assumed]`: quoted workload or node pool names, grouped by topic and then by assumed values.
 #[derive(Default)]
 struct Entries(BTreeMap<&'static str, BTreeMap<String, Vec<String>>>);
 
@@ -33,7 +33,8 @@ impl Entries {
         self.0.entry(topic).or_default().entry(values).or_default().extend(subject);
     }
 
-    /// Sizes from an instance type and a tool's default count are facts, so only the estimates of `room` count.
+    /// Adds a node pool's count and size if they were estimated from pod requests. Values that follow from an instance
+    /// type or from an upgrade tool's defaults are not treated as assumptions.
     fn add_pool(&mut self, pool: &Table) {
         let estimated = |key, reason| row(pool, key).filter(|row| row.origin == Origin::guess(reason)).map(assignment);
         let name = row(pool, "name").map(|row| row.value.clone());
@@ -54,7 +55,7 @@ impl Entries {
         let mut has_clients = app.has("router");
         for row in app.rows.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
             let Some(path) = row.key.strip_prefix("traffic.") else { continue };
-            // A group is one inline table, unless a facts file has given some of its keys.
+            // A client group is one inline table, unless a facts file has set some of its keys.
             let (group, key) = path.split_once('.').unwrap_or((path, ""));
             let (rps, assumes_connections) = match key {
                 "" => (field(row, "rps"), field(row, "connections").is_none()),
@@ -75,7 +76,7 @@ impl Entries {
     }
 }
 
-/// The table as text, to follow `tables`. Empty if nothing was assumed.
+/// Renders the `[assumed]` table for `tables` as TOML. Empty if nothing was assumed.
 pub(super) fn text(tables: &[Table]) -> String {
     let mut entries = Entries::default();
     for table in tables {
@@ -106,12 +107,12 @@ fn guessed<'t>(table: &'t Table, key: &str) -> Option<&'t Row> {
     row(table, key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
 }
 
-/// `key = value`, with only the last part of a dotted key.
+/// Formats a row as `key = value`, with only the last part of a dotted key.
 fn assignment(row: &Row) -> String {
     format!("{} = {}", row.key.rsplit('.').next().unwrap_or_default(), row.value)
 }
 
-/// A value in a row's inline table, as TOML.
+/// Returns the value of `key` in a row's inline table, as TOML.
 fn field(row: &Row, key: &str) -> Option<String> {
     let mut sources = Sources::new();
     let id = sources.add("row", &format!("row = {}", row.value));

@@ -1,4 +1,4 @@
-//! Objects to the tables of a scenario: the cluster, its pools, its apps and who upgrades it.
+//! Converts Kubernetes objects into the tables of a scenario: cluster, node pools, workloads and upgrade strategy.
 
 use super::apps::lookup::Lookup;
 use super::apps::{
@@ -18,7 +18,7 @@ use super::room;
 use super::sheet::{Known, Origin, Table, quoted};
 use super::workload::{self, Workload};
 
-/// A scenario in tables, and what is to be said of the objects.
+/// The tables of a scenario, with the warnings and counts that were collected while building them.
 pub(super) struct Composed {
     pub(super) tables: Vec<Table>,
     pub(super) messages: Vec<Message>,
@@ -30,7 +30,7 @@ pub(super) struct Composed {
     pub(super) names: Vec<String>,
 }
 
-/// Puts a scenario together.
+/// Builds all tables of a scenario from the objects.
 pub(super) fn compose(
     objects: &[Object<'_>],
     plan: &Plan<'_>,
@@ -39,7 +39,7 @@ pub(super) fn compose(
 ) -> Composed {
     let mut cluster = machines::cluster(objects);
     let (mut apps, mut messages) = workloads::workloads(objects, place);
-    // Collects what is not simulated and belongs to no workload.
+    // Collects the unsupported fields and gaps that belong to no workload.
     let mut general = Table { lost: std::mem::take(&mut cluster.lost), ..Table::new("[cluster]") };
     general.gaps = custom::gaps(objects, &apps);
     let operated = operated::operated(objects, &apps);
@@ -104,7 +104,7 @@ pub(super) fn compose(
     Composed { tables, messages, apps: count, machines, workloads, places, names }
 }
 
-/// The warning for workloads none of which has clients.
+/// Returns a warning if there are workloads but none of them has simulated clients.
 fn without_traffic(apps: &[App<'_>]) -> Option<Message> {
     let has_traffic = apps.iter().any(|app| app.table.rows.iter().any(|row| row.key.starts_with("traffic.")));
     let text = "no workload receives traffic from a load balancer, an Ingress or another workload, so the simulation \
@@ -113,7 +113,7 @@ fn without_traffic(apps: &[App<'_>]) -> Option<Message> {
     (!apps.is_empty() && !has_traffic).then(|| Message::warning(code::DOUBTFUL, "", text).help(help))
 }
 
-/// Puts apps of operators among the others, each with a name of its own.
+/// Appends the workloads that stand for operators' custom resources, and gives each a unique name.
 fn add<'a>(apps: &mut Vec<App<'a>>, more: Vec<App<'a>>) {
     let mut names = super::naming::Names::without(&apps.iter().map(|app| app.name.as_str()).collect::<Vec<_>>());
     for mut app in more {
@@ -133,7 +133,7 @@ fn head(app: &mut App<'_>) {
     addon(app);
 }
 
-/// Pods that a node's own network hangs on, by the names that their projects give them.
+/// Sets `addon` on the DaemonSets that a node's networking depends on: kube-proxy and well-known CNI plugins.
 fn addon(app: &mut App<'_>) {
     const PLUGINS: [&str; 11] = [
         "calico-node",
@@ -160,7 +160,7 @@ fn addon(app: &mut App<'_>) {
     }
 }
 
-/// The number is set last, because an autoscaler may have a say, and stands first.
+/// Inserts `replicas` at the top of the workload's table. Call it last, because an autoscaler can change the count.
 fn replicas(app: &mut App<'_>) {
     if app.shape == Shape::DaemonSet {
         return;
@@ -235,7 +235,7 @@ fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
     table
 }
 
-/// Machines for clients inside the cluster, which the plan leaves alone.
+/// Builds the node pool that hosts the simulated in-cluster clients. The upgrade does not touch it.
 fn clients() -> Table {
     let mut table = Table::new("[[node_pool]]");
     for (key, value, reason) in [

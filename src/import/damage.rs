@@ -56,7 +56,7 @@ pub(super) fn check_headers(file: &Flattened<'_>, files: &Files) -> Vec<Message>
     errors.into_iter().map(|(_, error)| error).collect()
 }
 
-/// Describes a document that is not an object, if it is evidently the remainder of one.
+/// Describes what is wrong with a document that is not a Kubernetes object, if it looks like a truncated one.
 fn fragment_problem(at: At<'_>, file_has_objects: bool) -> Option<&'static str> {
     if let Some(text) = at.text() {
         let is_header = is_truncated_header(text) || text.contains("apiVersion");
@@ -149,7 +149,7 @@ pub(super) fn remove_incomplete(objects: &mut Vec<Object<'_>>, files: &Files) ->
     messages
 }
 
-/// The first field that the object lacks although it has no effect without it.
+/// Returns the first required field that the object lacks.
 fn missing_field(object: &Object<'_>, files: &Files) -> Option<&'static str> {
     let at = object.at;
     // The API server accepted a live object, and kubectl prints `status` last.

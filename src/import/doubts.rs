@@ -1,4 +1,4 @@
-//! What Kubernetes would refuse, or what will be refused after the upgrade: said, and read as it was meant.
+//! Warns about manifests that the API server would reject, now or after the upgrade. They are still imported.
 
 use super::apps::operated::is_pods;
 use super::kinds::Kind;
@@ -8,7 +8,7 @@ use super::objects::Object;
 use super::page::place;
 use crate::world::behaviour::removed_apis::removed_api;
 
-/// Fields that are numbers, or numbers and percentages, and that are read here.
+/// The fields read by the import that hold an integer, or an integer or a percentage.
 const NUMBERS: [&str; 16] = [
     "replicas",
     "minReadySeconds",
@@ -28,7 +28,7 @@ const NUMBERS: [&str; 16] = [
     "partition",
 ];
 
-/// Everything doubtful in the objects that an import reads.
+/// Warns about quoted numbers, removed API versions and input without workloads.
 pub(super) fn doubts(objects: &[Object<'_>], names: &[String]) -> Vec<Message> {
     let mut found = Vec::new();
     for object in objects {
@@ -36,7 +36,7 @@ pub(super) fn doubts(objects: &[Object<'_>], names: &[String]) -> Vec<Message> {
             quoted_numbers(object.at, names, &mut found);
         }
         let name = format!("{}/{}", object.api, object.word);
-        // A live object is shown in the version that was asked for, which says nothing of its manifest.
+        // A live object is exported in the requested API version, which may differ from that of its manifest.
         let is_live = object.at.get("metadata.uid").is_some();
         if let Some(gone) = removed_api(&name).filter(|_| !is_live) {
             let text = format!(

@@ -14,22 +14,23 @@ use super::objects::{Object, Wanted};
 use super::page::place;
 use super::sheet::{Lost, Table, quoted};
 
-/// What a gap in an object is about. It determines the start of the id.
+/// The subject of a gap in a Kubernetes object. It determines the prefix of the gap's id.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Topic<'a> {
-    /// A field with this name.
+    /// An unsupported field with this name.
     Field(&'a str),
     /// A custom resource whose pods are not in the input.
     Operator,
     /// A Gateway whose proxies are not in the input.
     Gateway,
-    /// The Service with this namespace and name, which leads to no pod.
+    /// The Service with this namespace and name, whose requests reach no pod.
     NoPods { namespace: &'a str, service: &'a str },
 }
 
 const NO_PODS: &str = "no-pods";
 
-/// A gap. `L` is its location: a [`Spot`] while the scenario is composed, then `FILE:LINE` if there is one.
+/// A part of the input that is not simulated and could hide a violation. `L` is its location: a [`Spot`] while the
+/// scenario is built, and an optional `FILE:LINE` in the output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Gap<L = Spot> {
     pub(super) id: String,
@@ -38,11 +39,11 @@ pub(super) struct Gap<L = Spot> {
     pub(super) location: L,
 }
 
-/// A gap as it is written.
+/// A gap whose location is formatted for output.
 pub(super) type Reported = Gap<Option<String>>;
 
 impl Gap {
-    /// A gap in `object`.
+    /// Creates a gap located at the start of `object`.
     pub(super) fn of(topic: Topic<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
         let name = if object.kind == Kind::Node {
             "nodes".to_owned()
@@ -60,19 +61,19 @@ impl Gap {
         Gap { id: shell_safe(&id), message, fix: fix.to_owned(), location: object.at.spot() }
     }
 
-    /// A gap in the upgrade settings of a node pool.
+    /// Creates a gap for an unsupported upgrade setting of a node pool.
     pub(super) fn of_pool(pool: &str, lost: &Lost, fix: &str) -> Gap {
         let id = shell_safe(&format!("pool:{pool}:{}", lost.field.replace(' ', "-")));
         Gap { id, message: lost.reason.clone(), fix: fix.to_owned(), location: lost.spot }
     }
 
-    /// Moves the gap from the start of its object to one of the object's fields.
+    /// Replaces the gap's location, to point at a field instead of the start of its object.
     pub(super) fn at(self, location: Spot) -> Gap {
         Gap { location, ..self }
     }
 }
 
-/// The start of the id of the gap that a warning stands for, if it stands for one.
+/// Returns the prefix of the gap id if the warning is also reported as a gap.
 pub(super) fn topic_of(message: &Message) -> Option<&'static str> {
     match message.code {
         code::NOT_RENDERED => Some("unrendered"),
@@ -88,7 +89,7 @@ fn of_message(message: &Message) -> Option<Reported> {
         id: shell_safe(&format!("{}:{}", topic_of(message)?, subject.trim_start_matches("./").trim_end_matches('/'))),
         message: message.text.clone(),
         fix: message.help.clone().unwrap_or_default(),
-        // The place of a denied kind is the kind.
+        // For a kind that RBAC denied, `place` holds the kind instead of a file location.
         location: (message.code != code::DENIED).then(|| message.place.clone()),
     })
 }
@@ -101,7 +102,7 @@ fn without_position(place: &str) -> &str {
     }
 }
 
-/// All gaps, ordered by id. Gaps that share an id are merged into the first.
+/// Returns the gaps of all warnings and tables, ordered by id. Gaps that share an id are merged into the first.
 pub(super) fn collect(messages: &[Message], tables: &[Table], names: &[String], wanted: &Wanted) -> Vec<Reported> {
     // `--selector` leaves out workloads on purpose, but keeps their Services.
     let is_wanted = |gap: &&Gap| wanted.selector.is_none() || !gap.id.starts_with(NO_PODS);
@@ -118,7 +119,7 @@ pub(super) fn collect(messages: &[Message], tables: &[Table], names: &[String], 
     by_id.into_values().map(merged).collect()
 }
 
-/// The `[[gap]]` tables.
+/// Renders the gaps as `[[gap]]` tables in TOML.
 pub(super) fn toml(gaps: &[Reported]) -> String {
     let mut text = String::new();
     for Gap { id, message, fix, location } in gaps {

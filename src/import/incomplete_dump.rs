@@ -1,4 +1,4 @@
-//! Warns when a dump of a live cluster shows that it omits objects which affect an upgrade.
+//! Warns when an export of a live cluster evidently omits objects that affect an upgrade.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use super::kinds::Kind;
 use super::message::{Message, code};
 use super::objects::Object;
 
-/// API groups of custom resources that the import reads, and the kinds to ask for.
+/// API groups of custom resources that the import reads, each with the kinds to name in a warning.
 const CUSTOM_GROUPS: [(&str, &str); 3] = [
     ("gateway.networking.k8s.io", "Gateway API routes"),
     ("networking.istio.io", "Istio VirtualServices"),
@@ -18,15 +18,16 @@ const KARPENTER_LABELS: [&str; 2] = ["karpenter.sh/nodepool", "karpenter.sh/prov
 
 const READ_CUSTOM_RESOURCES: &str = "read the cluster with --context NAME, which includes custom resources";
 
-/// The warnings for input from files. `--context` needs none: it reports each kind that it could not list.
+/// Warns about kinds that are missing from an exported file. Not needed with `--context`, which reports each kind that
+/// it could not list.
 pub(super) fn warnings(objects: &[Object<'_>]) -> Vec<Message> {
     let kinds: BTreeSet<Kind> = objects.iter().map(|object| object.kind).collect();
     let of_kind = |kind: Kind| objects.iter().filter(move |object| object.kind == kind);
     let warning = |text: String, help: &str| Message::warning(code::DOUBTFUL, "", text).help(help);
     let mut found = Vec::new();
 
-    // Every cluster has these kinds, and only the command from `--print-command` exports them with pods. That command
-    // also asks for PDBs, so the cluster has none.
+    // Every cluster has these kinds, and only the command from `--print-command` exports them along with pods. That
+    // command also exports PDBs, so their absence then means that the cluster has none.
     let is_full_export = [Kind::ApiService, Kind::PriorityClass].iter().all(|kind| kinds.contains(kind));
     let has_live_pods = of_kind(Kind::Pod).any(|pod| pod.at.get("status.phase").is_some());
     if has_live_pods && !kinds.contains(&Kind::Budget) && !is_full_export {

@@ -1,14 +1,14 @@
-//! Dumps of old kubectls, which wrote objects as the program holds them: fields begin with capitals, and `metadata` has
-//! no table of its own. Turned into the form that everybody knows.
+//! Converts dumps from old kubectl versions, which printed Kubernetes' internal Go types, to the versioned API format.
+//! In those dumps field names are capitalized and the `metadata` fields are inlined into the object.
 
 use super::node::{Node, Value};
 
-/// Whether a document is a list in that form.
+/// Whether a document is an object or list in Kubernetes' internal format, with capitalized field names.
 pub(super) fn is_inner(document: &Node) -> bool {
     document.child("Items").is_some() || (document.child("Spec").is_some() && document.child("kind").is_none())
 }
 
-/// The same in the form of the API.
+/// Converts a tree from Kubernetes' internal format to the versioned API format.
 pub(super) fn outer(node: Node) -> Node {
     let value = match node.value {
         Value::Scalar { text, quoted } => Value::Scalar { text, quoted },
@@ -18,7 +18,7 @@ pub(super) fn outer(node: Node) -> Node {
             let (data, own): (Vec<_>, Vec<_>) =
                 entries.into_iter().partition(|(key, _)| is_object && METADATA.contains(&&**key));
             let one = |(key, node): (Box<str>, Node)| {
-                // Labels are the users' own words.
+                // Label keys are user-defined, so they keep their case.
                 let labels = LABELS.contains(&&*key) && node.child("matchLabels").is_none();
                 (lowered(&key), if labels { node } else { outer(node) })
             };
@@ -33,7 +33,7 @@ pub(super) fn outer(node: Node) -> Node {
     Node { line: node.line, value }
 }
 
-/// Fields of `metadata` that stand in the object itself, as written by `encoding/json` for an embedded struct.
+/// The `metadata` fields, which `encoding/json` inlines into the object because `ObjectMeta` is an embedded struct.
 const METADATA: [&str; 13] = [
     "name",
     "generateName",
@@ -50,10 +50,10 @@ const METADATA: [&str; 13] = [
     "deletionTimestamp",
 ];
 
-/// Fields that hold labels.
+/// Fields whose value is a map of labels.
 const LABELS: [&str; 3] = ["matchLabels", "NodeSelector", "Selector"];
 
-/// Keys that a user chose begin as they did: only fields have capitals.
+/// Converts a Go field name to its JSON name. Keys with punctuation are user-defined and stay unchanged.
 fn lowered(key: &str) -> Box<str> {
     match key {
         "HTTPGet" => "httpGet".into(),
@@ -66,7 +66,7 @@ fn lowered(key: &str) -> Box<str> {
     }
 }
 
-/// The inner pod keeps its host's namespaces within its security context.
+/// Copies `hostNetwork` to the pod spec. The internal Pod type keeps it in `securityContext`.
 fn lift_host_network(entries: &mut Vec<(Box<str>, Node)>) {
     let context = entries.iter().find(|(key, _)| &**key == "securityContext").map(|(_, node)| node);
     if let Some(network) = context.and_then(|node| node.child("hostNetwork")).cloned() {

@@ -11,7 +11,7 @@ use super::read::Files;
 use super::render::Renderable;
 use super::{facts, live};
 
-/// Where an import gets its objects from.
+/// The sources that an import reads its objects from.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Input {
@@ -21,7 +21,7 @@ pub struct Input {
     pub exclude: Vec<Pattern>,
     /// The kubeconfig context of a live cluster to read with `kubectl`.
     pub context: Option<String>,
-    /// Whether a path that is a kustomization or a Helm chart is rendered with `kustomize` or `helm`.
+    /// Whether to render paths that are kustomizations or Helm charts with `kustomize` or `helm`.
     pub render: bool,
     /// The facts file. Without one, a [`FACTS_FILE`](super::FACTS_FILE) among `paths` or directly in one of their
     /// directories is read.
@@ -62,7 +62,7 @@ impl Input {
         }
     }
 
-    /// Whether `render` applies to any of the paths.
+    /// Whether any of the paths is a kustomization or a Helm chart, which `render` applies to.
     pub fn has_renderable_path(&self) -> bool {
         self.paths.iter().any(|path| Renderable::at(path).is_some())
     }

@@ -1,4 +1,4 @@
-//! What the input says about node names, labels and taints, and the scenario keys that carry them.
+//! Collects node names, labels and taints from the input, and writes them to the scenario.
 
 use std::collections::BTreeSet;
 
@@ -15,13 +15,13 @@ const CONTROL_PLANE_MAX: usize = 9;
 
 type Labels = [(String, String)];
 
-/// Node names, labels and taints.
+/// The node names, labels and taints that scheduling constraints are resolved against.
 pub(super) struct Inventory {
-    /// The labels come from Node objects, so a label that is absent really is absent.
+    /// Whether the labels come from Node objects, so that a missing label is known to be absent.
     pub(super) has_real_labels: bool,
     pub(super) all_have_zones: bool,
     pub(super) names: BTreeSet<String>,
-    /// Every taint that keeps pods off some node.
+    /// Every taint that prevents pods from being scheduled on some node.
     pub(super) taints: BTreeSet<Taint>,
     /// The label keys that some workload's constraints refer to. Only these are written to the scenario.
     used_keys: BTreeSet<String>,
@@ -30,7 +30,7 @@ pub(super) struct Inventory {
     version: Version,
 }
 
-/// The labels and taints that all nodes of a pool have.
+/// The labels and taints that all nodes of a node pool share.
 struct PoolTraits {
     labels: Vec<(String, String)>,
     taints: Vec<Taint>,
@@ -68,12 +68,13 @@ impl Inventory {
         }
     }
 
-    /// Whether the input says which nodes have this label.
+    /// Whether the input shows which nodes have the label `key`.
     pub(super) fn knows(&self, key: &str) -> bool {
         self.has_real_labels || self.pools.iter().any(|pool| pool.labels.iter().any(|(name, _)| name == key))
     }
 
-    /// Whether some node pool, going by its own labels and taints, accepts a pod. Without pools, the control plane does.
+    /// Whether the labels and taints of some node pool allow a pod with these node selector terms and tolerations. True
+    /// if there are no node pools, because the control-plane nodes then run the pods.
     pub(super) fn admits(&self, terms: &[Selector], tolerations: &[Toleration]) -> bool {
         let admits = |PoolTraits { labels, taints }: &PoolTraits| {
             let labels: Vec<(&str, &str)> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
@@ -83,7 +84,7 @@ impl Inventory {
         self.pools.is_empty() || self.pools.iter().any(admits)
     }
 
-    /// Sets a pool's `labels`, `taints` and `nodes`.
+    /// Sets `labels`, `taints` and `nodes` in a node pool's table.
     pub(super) fn pool_rows(&self, pool: &Pool, table: &mut Table) {
         let origin = || pool.named.map_or_else(|| Origin::guess("the input has no Nodes"), Origin::Taken);
         let labels = pool.labels.as_deref().unwrap_or_default();
@@ -95,7 +96,7 @@ impl Inventory {
         }
     }
 
-    /// Sets the control plane's keys in the `[cluster]` table.
+    /// Sets the names and taints of the control-plane nodes in the `[cluster]` table.
     pub(super) fn control_plane_rows(&self, cluster: &Cluster, table: &mut Table) {
         if cluster.masters.is_none() {
             table.guessed("control_plane.hidden", true, "the input has no control-plane nodes");
@@ -112,7 +113,7 @@ impl Inventory {
         table.taken("control_plane.nodes", list(nodes.iter().map(without_shared)), first.spot);
     }
 
-    /// A node as an inline table, with only what its pool does not say already.
+    /// Formats a node as a TOML inline table, omitting the values that it shares with its node pool.
     fn node(&self, node: &LiveNode, pool: Option<&Pool>) -> String {
         let mut parts = vec![format!("name = {}", quoted(&node.name))];
         parts.extend(node.zone.iter().map(|zone| format!("zone = {}", quoted(zone))));
@@ -137,7 +138,7 @@ impl Inventory {
         format!("{{ {} }}", parts.join(", "))
     }
 
-    /// The wanted labels that some workload refers to, as an inline table.
+    /// Formats the labels that pass `is_wanted` and that some workload refers to as a TOML inline table.
     fn labels(&self, labels: &Labels, is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
         let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && is_wanted(key, value));
         let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect();
@@ -147,7 +148,7 @@ impl Inventory {
     }
 }
 
-/// The taints that keep pods away, other than `known`, as an array.
+/// Formats the taints that block scheduling, except those in `known`, as a TOML array.
 fn taints(taints: &[Taint], known: &[Taint]) -> Option<String> {
     let mut own = taints.iter().filter(|taint| taint.keeps_away() && !known.contains(taint)).peekable();
     own.peek()?;

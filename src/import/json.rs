@@ -1,5 +1,5 @@
-//! JSON to trees, with the line of each value: several times as fast as through a parser of YAML, and the dump of a
-//! large cluster is hundreds of megabytes of it.
+//! Parses JSON into trees that record the line of each value. This is several times faster than the YAML parser, which
+//! matters because the dump of a large cluster has hundreds of megabytes.
 
 use std::cell::Cell;
 use std::fmt;
@@ -10,8 +10,8 @@ use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, Seq
 use super::node::Node;
 use super::yaml::{Builder, DuplicateKey, Fault, MAX_DEPTH};
 
-/// The value of a text that is one value of strict JSON and whose first line has this number. `None` for all else: YAML
-/// takes more, and its parser says better what is wrong.
+/// Parses a text that is exactly one strict JSON value and starts on line `first_line`. Returns `None` for any other
+/// text, which is left to the YAML parser: it accepts more and has better error messages.
 pub(super) fn value(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) -> Option<Result<Node, Fault>> {
     let at = Place { line: Cell::new(first_line), byte: Cell::new(0) };
     let mut reader = serde_json::Deserializer::from_reader(Counted { rest: text.as_bytes(), at: &at });
@@ -27,13 +27,13 @@ pub(super) fn value(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) 
     fault.map(Err)
 }
 
-/// How far the text is read.
+/// The reader's current line and byte offset.
 struct Place {
     line: Cell<u32>,
     byte: Cell<usize>,
 }
 
-/// A text that tells how far it is read. The parser asks for one byte after the other, and looks one ahead.
+/// A reader that tracks its position in the text. serde_json reads one byte at a time and peeks one byte ahead.
 struct Counted<'t> {
     rest: &'t [u8],
     at: &'t Place,
@@ -46,7 +46,8 @@ impl Read for Counted<'_> {
         let mut passed = read;
         if buffer[..read] == *b"\n" {
             self.at.line.set(self.at.line.get().saturating_add(1));
-            // Half of what `kubectl` prints is indentation, and no string goes on in the next line.
+            // Skip indentation, which is half of kubectl's output. This is safe because a JSON string cannot span
+            // lines.
             let indent = self.rest.iter().take_while(|byte| **byte == b' ').count();
             self.rest = &self.rest[indent..];
             passed += indent;
@@ -56,13 +57,13 @@ impl Read for Counted<'_> {
     }
 }
 
-/// The next value, on its way to the builder.
+/// A serde visitor that passes the next JSON value to the tree builder.
 struct Next<'b, 't> {
     builder: &'b mut Builder<'t>,
-    /// What the builder refuses: an error of the parser has no room for it.
+    /// Receives the builder's error, which a serde error cannot carry.
     fault: &'b mut Option<Fault>,
     at: &'b Place,
-    /// Where the value begins.
+    /// The line on which the value starts.
     line: u32,
 }
 
@@ -83,7 +84,7 @@ impl<'t> Next<'_, 't> {
         self.give(|builder, at| builder.scalar(text, quoted, (line, 0), at))
     }
 
-    /// Begins a list or a map; whether anybody reads what is in it.
+    /// Opens a list or a map. Returns `false` if the builder skips its contents.
     fn begin<E: Error>(&mut self, is_map: bool) -> Result<bool, E> {
         if self.builder.depth() >= MAX_DEPTH {
             return Err(E::custom("the JSON input is nested too deeply"));
@@ -98,7 +99,8 @@ impl<'de> DeserializeSeed<'de> for Next<'_, '_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(mut self, from: D) -> Result<(), D::Error> {
-        // Now, because after a number the parser has seen the end of its line. A value stands in the line of its colon.
+        // Record the line first, because the parser reads past the line break after a number. A value therefore gets
+        // the line of the colon before it.
         self.line = self.at.line.get();
         from.deserialize_any(self)
     }
@@ -132,7 +134,7 @@ impl<'de> Visitor<'de> for Next<'_, '_> {
     }
 
     fn visit_f64<E: Error>(self, _: f64) -> Result<(), E> {
-        // Of 1.30, which may be a version, only 1.3 is left: the other parser keeps what is written.
+        // A float would turn the version 1.30 into 1.3. Fail, so that the YAML parser runs and keeps the original text.
         Err(E::custom("the JSON number is not an integer"))
     }
 

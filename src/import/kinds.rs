@@ -1,9 +1,9 @@
-//! Which kinds of objects an upgrade turns on, and who reads them here.
+//! Classifies Kubernetes kinds by the role that they play in an import.
 
-/// What an object is to an import.
+/// The category of a Kubernetes object, which determines how the import reads it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
-    /// Deployment, and what behaves as one.
+    /// Deployment, Argo Rollout or OpenShift DeploymentConfig.
     Deployment,
     ReplicaSet,
     StatefulSet,
@@ -14,7 +14,7 @@ pub(super) enum Kind {
     Budget,
     Service,
     Ingress,
-    /// HTTPRoute and its like, VirtualService: from a gateway to Services.
+    /// A Gateway API route or an Istio VirtualService.
     Route,
     /// A class, gateway or backend policy that an Ingress or route refers to.
     Routing,
@@ -41,18 +41,18 @@ pub(super) enum Kind {
     Eksctl,
     NodePool,
     Kubeadm,
-    /// A cluster in containers on one machine.
+    /// The configuration of a kind (Kubernetes in Docker) cluster.
     Local,
     /// Known to be irrelevant to upgrades; see [`IRRELEVANT`].
     Idle,
-    /// It stands for objects that a program makes.
+    /// A resource from which a tool generates other objects, such as a Flux HelmRelease.
     Unrendered,
-    /// Not classified, and so unsupported. An operator may run pods for it.
+    /// An unrecognized kind, which is unsupported. An operator may run pods for it.
     Other,
 }
 
 impl Kind {
-    /// By group and kind: `Cluster` alone is the name of five things.
+    /// Classifies an object by API group and kind. The group is needed because many projects define a `Cluster`.
     pub(super) fn of(group: &str, kind: &str) -> Kind {
         match (group, kind) {
             ("apps" | "extensions", "Deployment") | ("argoproj.io", "Rollout") => Kind::Deployment,
@@ -92,7 +92,7 @@ impl Kind {
         }
     }
 
-    /// What clusters and their machines are made from.
+    /// Classifies the kinds that define clusters and node groups, and all remaining kinds.
     fn of_machines(group: &str, kind: &str) -> Kind {
         match (group, kind) {
             ("kops.k8s.io" | "kops", "Cluster") => Kind::KopsCluster,
@@ -117,7 +117,7 @@ impl Kind {
         }
     }
 
-    /// Whether an object of this kind is enough to make a scenario of: it has pods, or machines.
+    /// Whether objects of this kind define pods or nodes, so that one of them is enough to build a scenario.
     pub(super) const fn is_told(self) -> bool {
         match self {
             Kind::Deployment
@@ -162,7 +162,7 @@ impl Kind {
         }
     }
 
-    /// What the summary says of objects of this kind.
+    /// Describes how the import treats this kind, for the summary.
     pub(super) fn said(self) -> &'static str {
         match self {
             Kind::Deployment
@@ -241,7 +241,7 @@ const IRRELEVANT: [(&str, &str); 34] = [
     ("coordination.k8s.io", "*"),
     ("discovery.k8s.io", "*"),
     ("events.k8s.io", "*"),
-    // Network policy and configuration, which apply to every pod alike.
+    // Network policy and configuration, which apply equally to all pods.
     ("cilium.io", "*"),
     ("gateway.networking.k8s.io", "BackendTLSPolicy ReferenceGrant"),
     ("networking.istio.io", "*"),
@@ -250,7 +250,7 @@ const IRRELEVANT: [(&str, &str); 34] = [
     // Monitoring.
     ("monitoring.coreos.com", "PodMonitor Probe PrometheusRule ScrapeConfig ServiceMonitor"),
     ("telemetry.istio.io", "*"),
-    // How machines and volumes are provisioned, as opposed to how many there are.
+    // How instances and volumes are provisioned, as opposed to how many there are.
     ("bootstrap.cluster.x-k8s.io", "*"),
     ("infrastructure.cluster.x-k8s.io", "*"),
     ("karpenter.azure.com", "*"),
@@ -258,7 +258,7 @@ const IRRELEVANT: [(&str, &str); 34] = [
     ("kops.k8s.io", "Keyset SSHCredential"),
     ("snapshot.storage.k8s.io", "*"),
     ("storage.k8s.io", "CSIDriver CSINode CSIStorageCapacity VolumeAttachment VolumeAttributesClass"),
-    // Definitions, sources and settings of the API server.
+    // CRDs, GitOps sources and API server settings.
     ("apiextensions.k8s.io", "*"),
     ("flowcontrol.apiserver.k8s.io", "*"),
     ("internal.apiserver.k8s.io", "*"),

@@ -21,7 +21,7 @@ const RESOURCE_FIELDS: [&str; 3] = ["resources", "bases", "components"];
 /// Fields that list patch files, either as a path or as a mapping with `path`.
 const PATCH_FIELDS: [&str; 3] = ["patches", "patchesStrategicMerge", "patchesJson6902"];
 
-/// One kustomization. Paths are normalized and relative to the working directory.
+/// A parsed kustomization file. Paths are normalized and relative to the working directory.
 #[derive(Clone, Debug)]
 pub(super) struct Kustomization {
     file: PathBuf,
@@ -31,7 +31,7 @@ pub(super) struct Kustomization {
     only_lists_resources: bool,
     /// Whether `advise --patch` wrote it.
     is_advice: bool,
-    /// The warning to report if it needs a build.
+    /// The warning to report if the kustomization needs `kustomize build`.
     warning: Message,
 }
 
@@ -70,21 +70,21 @@ impl Kustomization {
         self.file.parent().unwrap_or(Path::new(""))
     }
 
-    /// Whether a build would produce something other than the listed files, all of which were read.
+    /// Whether `kustomize build` would produce anything other than local files that are in `read`.
     fn needs_build(&self, read: &BTreeSet<&Path>) -> bool {
         let is_local = |resource: &PathBuf| resource.starts_with(self.folder()) && read.contains(resource.as_path());
         !(self.only_lists_resources && self.resources.iter().all(is_local))
     }
 }
 
-/// What a file is to the kustomizations in the input.
+/// How the kustomizations in the input use a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Role {
     /// No unbuilt kustomization affects the file.
     Standalone,
     /// The file belongs to a directory whose objects an unbuilt kustomization may rename or change.
     Overlaid {
-        /// The innermost such directory.
+        /// The innermost directory of that kind that contains the file.
         folder: PathBuf,
         /// Whether a kustomization lists the file as a resource, so that it cannot be a patch.
         is_resource: bool,
@@ -95,7 +95,7 @@ pub(super) enum Role {
     Advice,
 }
 
-/// The result of [`resolve`].
+/// The kustomize role of each input file, and the warnings about unbuilt kustomizations.
 pub(super) struct Resolved {
     /// The role of each file, in the order of `names`.
     pub(super) roles: Vec<Role>,

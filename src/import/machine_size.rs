@@ -1,23 +1,23 @@
-//! What a machine has, by the rules that providers name them by: size and family stand in the name.
+//! Derives a node's CPU and memory from the name of its instance type, using each cloud's naming convention.
 
-/// What a machine has before anything is kept back.
+/// The CPU and memory of an instance type before any is reserved for the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Capacity {
     cores: u32,
-    /// MiB.
+    /// Memory in MiB.
     memory: u32,
 }
 
-/// What a type of machine leaves to pods.
+/// The CPU and memory of an instance type that are allocatable to pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MachineSize {
-    /// Millicores.
+    /// Allocatable CPU in millicores.
     pub(super) cpu: u32,
-    /// MiB.
+    /// Allocatable memory in MiB.
     pub(super) memory: u32,
 }
 
-/// What pods may ask for on a machine of this type; `None` where its name says nothing.
+/// Returns the allocatable resources of an instance type, or `None` if its name follows no known convention.
 pub(super) fn machine_size(name: &str) -> Option<MachineSize> {
     let name = name.trim();
     let by_pods = |capacity: Capacity| kept_by_pods(capacity.memory);
@@ -33,32 +33,34 @@ pub(super) fn machine_size(name: &str) -> Option<MachineSize> {
     Some(MachineSize { cpu, memory: capacity.memory.saturating_sub(kept + EVICTION).max(256) })
 }
 
-/// `memory.available` at which the kubelet evicts, MiB. Source: kubernetes
+/// The kubelet's default `memory.available` eviction threshold, in MiB. Source: kubernetes
 /// `pkg/kubelet/apis/config/v1beta1/defaults_linux.go`.
 const EVICTION: u32 = 100;
 
-/// Millicores that a node keeps: 6 % of the first core, 1 % of the second, 0.5 % of the next two, 0.25 % of the rest.
+/// Millicores reserved on a node: 6% of the first core, 1% of the second, 0.5% of the next two, 0.25% of the rest.
 /// Source: awslabs/amazon-eks-ami `files/bootstrap.sh`, after GKE's "Plan node sizes".
 fn kept_cores(cores: u32) -> u32 {
     let tiers = [(1, 6000), (2, 1000), (4, 500), (u32::MAX, 250)];
     graded(cores, &tiers).div_ceil(100)
 }
 
-/// MiB that EKS keeps: 255 and 11 for each pod, here for the usual 110. Source: the same file.
+/// MiB reserved on an EKS node: 255, plus 11 for each of the usual 110 pods. Source: awslabs/amazon-eks-ami
+/// `files/bootstrap.sh`.
 const fn kept_by_pods(memory: u32) -> u32 {
     let kept = 255 + 11 * 110;
-    // Small machines have few addresses, so few pods.
+    // Small instances have few IP addresses, so they run fewer pods and reserve less.
     if kept > memory / 5 { memory / 5 } else { kept }
 }
 
-/// MiB that GKE and AKS keep: 25 % of the first 4 GiB, 20 % of the next 4, 10 % of the next 8, 6 % up to 128, 2 % above.
-/// Source: GKE documentation, "Plan node sizes"; AKS documentation, "Resource reservations".
+/// MiB reserved on a GKE or AKS node: 25% of the first 4 GiB, 20% of the next 4, 10% of the next 8, 6% up to 128 GiB
+/// and 2% above. Source: GKE documentation, "Plan node sizes"; AKS documentation, "Resource reservations".
 fn kept_by_tiers(memory: u32) -> u32 {
     let tiers = [(4 << 10, 25), (8 << 10, 20), (16 << 10, 10), (128 << 10, 6), (u32::MAX, 2)];
     graded(memory, &tiers) / 100
 }
 
-/// A share of each part of an amount, parts given by their ends.
+/// Multiplies the part of `amount` in each tier by that tier's rate, and sums the results. A tier is `(upper bound,
+/// rate)`.
 fn graded(amount: u32, tiers: &[(u32, u32)]) -> u32 {
     let (mut from, mut sum) = (0, 0_u64);
     for (end, share) in tiers {
@@ -74,14 +76,14 @@ fn capacity(cores: u32, gibibytes: f64) -> Option<Capacity> {
     sound.then_some(Capacity { cores, memory: (gibibytes * 1024.0) as u32 })
 }
 
-/// Digits at the start of a text, and the rest.
+/// Splits a text into its leading number and the rest.
 fn number(text: &str) -> Option<(u32, &str)> {
     let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     Some((text[..end].parse().ok()?, &text[end..]))
 }
 
-/// `r6i.2xlarge`: a family, its generation, and a size that doubles. Source: AWS, "Amazon EC2 instance type naming
-/// conventions", and the tables of the families.
+/// Parses an EC2 instance type such as `r6i.2xlarge`: series, generation and size. Source: AWS, "Amazon EC2 instance
+/// type naming conventions", and the specifications of the instance families.
 fn amazon(name: &str) -> Option<Capacity> {
     let (family, size) = name.split_once('.')?;
     let letters = family.find(|c: char| c.is_ascii_digit())?;
@@ -95,7 +97,7 @@ fn amazon(name: &str) -> Option<Capacity> {
             _ => extra_large(size).and_then(|cores| capacity(cores, f64::from(cores) * 4.0)),
         };
     }
-    // GiB for each virtual core.
+    // GiB of memory per vCPU.
     let per_core = match series {
         "c" | "hpc" => {
             if generation <= 4 {
@@ -127,7 +129,7 @@ fn amazon(name: &str) -> Option<Capacity> {
     capacity(cores, f64::from(cores) * per_core)
 }
 
-/// Virtual cores of `large`, `xlarge` and `8xlarge`.
+/// Returns the vCPU count of an EC2 size such as `large`, `xlarge` or `8xlarge`.
 fn extra_large(size: &str) -> Option<u32> {
     match size {
         "large" => Some(2),
@@ -136,8 +138,8 @@ fn extra_large(size: &str) -> Option<u32> {
     }
 }
 
-/// `Standard_D4s_v5`: a family, virtual cores, features, a version. Source: Azure, "Virtual machine sizes naming
-/// conventions", and the tables of the families.
+/// Parses an Azure VM size such as `Standard_D4s_v5`: family, vCPUs, features and version. Source: Azure, "Virtual
+/// machine sizes naming conventions", and the specifications of the families.
 fn azure(name: &str) -> Option<Capacity> {
     let rest = name.strip_prefix("Standard_").or_else(|| name.strip_prefix("standard_"))?;
     let letters = rest.find(|c: char| c.is_ascii_digit())?;
@@ -146,7 +148,7 @@ fn azure(name: &str) -> Option<Capacity> {
     let old = !features.contains("_v") || features.ends_with("_v2");
     let few = features.split('_').next().is_some_and(|features| features.contains('l'));
     let per_core = match family.as_str() {
-        // The second generation counts sizes, not cores: D1 to D5, D11 to D15 with more memory.
+        // In the Dv2 series the number is a size index, not a vCPU count: D1 to D5, and D11 to D15 with more memory.
         "D" | "DS" if old && features.contains("_v2") => return azure_second(cores),
         "B" if features.starts_with("ms") => {
             if cores == 1 {
@@ -183,7 +185,8 @@ fn azure_second(size: u32) -> Option<Capacity> {
     }
 }
 
-/// `e2-standard-4`, `n2-custom-4-8192`. Source: Compute Engine, "Machine families resource and comparison guide".
+/// Parses a Compute Engine machine type such as `e2-standard-4` or `n2-custom-4-8192`. Source: Compute Engine, "Machine
+/// families resource and comparison guide".
 fn google(name: &str) -> Option<Capacity> {
     let parts: Vec<&str> = name.split('-').collect();
     let at = |index: usize| parts.get(index).and_then(|part| part.parse::<u32>().ok());
@@ -214,7 +217,7 @@ fn google(name: &str) -> Option<Capacity> {
     }
 }
 
-/// `s-2vcpu-4gb` and other names that say it in words.
+/// Parses an instance type that spells out its CPU and memory, such as `s-2vcpu-4gb`.
 fn spoken(name: &str) -> Option<Capacity> {
     let before = |unit: &str| {
         let digits = name[..name.find(unit)?].trim_end_matches('-');
@@ -259,11 +262,11 @@ mod tests {
 
     #[test]
     fn what_a_node_keeps_is_no_pods() {
-        // GKE shows 3,920 millicores and some 12.3 of 15 GiB for an n1-standard-4.
+        // GKE reports 3,920 millicores and about 12.3 of 15 GiB as allocatable on an n1-standard-4.
         let size = machine_size("n1-standard-4").expect("its name tells");
         assert_eq!(size.cpu, 3920);
         assert!((12_200..12_900).contains(&size.memory), "{size:?}");
-        // EKS shows 1,930 millicores and some 7 GiB for an m5.large.
+        // EKS reports 1,930 millicores and about 7 GiB as allocatable on an m5.large.
         let size = machine_size("m5.large").expect("its name tells");
         assert!(size.cpu == 1930 && (6_300..7_200).contains(&size.memory), "{size:?}");
     }

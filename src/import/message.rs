@@ -1,21 +1,21 @@
-//! What is to be said of the files. No line of theirs is quoted: it may hold a password.
+//! Errors and warnings of an import. They never quote a line of the input, which may contain a password.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::config::escaped;
 
-/// Codes of this folder. Codes are stable: one meaning, never used again for another.
+/// The error and warning codes of an import. Codes are stable and are never reused for another meaning.
 pub mod code {
     /// A template, a chart or a kustomization that has to be rendered first.
     pub const NOT_RENDERED: &str = "E0301";
-    /// No object of Kubernetes is in the files.
+    /// The input contains no Kubernetes objects.
     pub const NO_OBJECT: &str = "E0302";
     /// An object is truncated, has a wrong `apiVersion` or `kind`, or has an unreadable value.
     pub const DAMAGED: &str = "E0305";
-    /// A value that Kubernetes would refuse, or take otherwise than it looks.
+    /// A value that Kubernetes would reject, or that is unlikely to have the intended effect.
     pub const DOUBTFUL: &str = "E0303";
-    /// What was asked for does not go with the files.
+    /// An option is invalid or does not match the input.
     pub const OPTION: &str = "E0304";
     /// A live cluster did not list a kind that could change the verdict. The message's `place` is the kind, such as
     /// `Node` or `Cluster.postgresql.cnpg.io`.
@@ -32,33 +32,33 @@ pub mod code {
     pub const AMBIGUOUS_FACT: &str = "E0341";
 }
 
-/// Something to be said of a file, or of all of them.
+/// An error or warning about one file or about the whole input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// Whether the import ends by it.
+    /// Whether the message is an error, which fails the import, instead of a warning.
     pub is_error: bool,
     /// A stable code such as `E0301`; see [`code`] and [`crate::config::code`].
     pub code: &'static str,
-    /// The file as the user named it, and the line; empty where it is about all files.
+    /// The file, as the user named it, and the line. Empty if the message is about the whole input.
     pub place: String,
     /// What is wrong, in one line.
     pub text: String,
-    /// What to do about it.
+    /// How to fix the problem.
     pub help: Option<String>,
 }
 
 impl Message {
-    /// What ends the import.
+    /// Creates an error, which fails the import.
     pub(super) fn error(code: &'static str, place: impl Into<String>, text: impl Into<String>) -> Message {
         Message { is_error: true, code, place: place.into(), text: text.into(), help: None }
     }
 
-    /// What does not.
+    /// Creates a warning, which does not fail the import.
     pub(super) fn warning(code: &'static str, place: impl Into<String>, text: impl Into<String>) -> Message {
         Message { is_error: false, ..Message::error(code, place, text) }
     }
 
-    /// With this help.
+    /// Adds a hint on how to fix the problem.
     pub(super) fn help(mut self, text: impl Into<String>) -> Message {
         self.help = Some(text.into());
         self
@@ -66,7 +66,7 @@ impl Message {
 }
 
 impl fmt::Display for Message {
-    /// For a terminal: names and values from files are escaped.
+    /// Formats the message for a terminal. Control characters in names and values from the input are escaped.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.place.is_empty() {
             write!(f, "{}: ", escaped(&self.place))?;
@@ -88,7 +88,7 @@ pub(super) fn grouped_except_unrendered(messages: Vec<Message>) -> Vec<Message> 
     unrendered
 }
 
-/// Merges messages that differ only in their place into one that names the first few places.
+/// Merges messages that differ only in their location into one that names the first few locations.
 pub(super) fn grouped(messages: Vec<Message>) -> Vec<Message> {
     const NAMED: usize = 3;
     let mut places: BTreeMap<(bool, &str, &str, Option<&str>), Vec<&str>> = BTreeMap::new();
@@ -111,7 +111,7 @@ pub(super) fn grouped(messages: Vec<Message>) -> Vec<Message> {
     order.into_iter().map(one).collect()
 }
 
-/// Files that no scenario can be made of. Prints everything that is wrong.
+/// The error for input that cannot be converted into a scenario. Its `Display` output lists every problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unusable {
     /// Errors and warnings, in the order of the files.

@@ -1,8 +1,8 @@
-//! Floor 5: the files that people have of their clusters to the text of a scenario.
+//! Converts Kubernetes manifests and cluster exports into a scenario in TOML.
 //!
-//! Files become documents ([`Files`]), documents objects, and objects the tables of a scenario; each value keeps whether a
-//! file says it, and where, or why it was guessed. `objects` knows lists and kinds, `machines` what tells of the cluster,
-//! `apps` what tells of workloads, `sheet` and `page` the text that comes out. Reading that text is the scenario's part.
+//! Files are parsed into documents ([`Files`]), documents into Kubernetes objects, and objects into the tables of a
+//! scenario. Each value records the file and line that it was read from, or the reason for assuming it. Parsing and
+//! validating the resulting TOML is left to the `scenario` module.
 //!
 //! ```
 //! use rollproof::import::{Files, Options, import};
@@ -93,24 +93,24 @@ use node::At;
 
 use crate::world::spec::WORKLOADS_MAX;
 
-/// A version of Kubernetes as people write it: `1.34`, `v1.34.2`, `v1.33.4-gke.100`.
+/// Parses a Kubernetes version such as `1.34`, `v1.34.2` or `v1.33.4-gke.100`.
 pub fn version(text: &str) -> Option<crate::base::Version> {
     versions::version(text).map(|(version, _)| version)
 }
 
-/// What is wanted of the files, and of the cluster.
+/// Options of an import: the upgrade to simulate, and which objects to include.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// The version to go to, such as `1.34`; without one the next minor.
+    /// The target Kubernetes version, such as `1.34`. Defaults to the next minor version.
     pub to: Option<String>,
-    /// Who upgrades the cluster; without one whom the files point at.
+    /// The name of the upgrade strategy. Detected from the input by default.
     pub strategy: Option<String>,
-    /// Which objects.
+    /// Filters that select the objects to import.
     pub wanted: Wanted,
 }
 
-/// Makes a scenario of everything that the files tell. The same objects give the same scenario, whatever files and forms
-/// they came in.
+/// Builds a scenario from the parsed input. The same objects give the same scenario, regardless of their file format
+/// and of how they are split into files.
 ///
 /// # Errors
 /// If the input has no objects, has damaged or conflicting ones, or does not match the options.
@@ -118,7 +118,7 @@ pub fn import(files: &Files, options: &Options) -> Result<Imported, Unusable> {
     import_inspecting(files, options, &mut |_| {})
 }
 
-/// [`import`], which also shows `inspect` the objects behind the scenario.
+/// Like [`import`], but also passes the resolved Kubernetes objects to the `inspect` callback.
 fn import_inspecting(files: &Files, options: &Options, inspect: patch::Inspect<'_>) -> Result<Imported, Unusable> {
     let plan = plan::plan(options.to.as_deref(), options.strategy.as_deref());
     let mut plan = plan.map_err(|message| Unusable { messages: vec![message] })?;
@@ -151,7 +151,7 @@ fn import_inspecting(files: &Files, options: &Options, inspect: patch::Inspect<'
         messages.extend(files.facts.accept_row(head, &gaps, &composed.names));
     }
     composed.tables.extend(files.facts.objective());
-    // A verdict shows only the first few warnings, and a fact that is not used must be among them.
+    // A verdict shows only the first few warnings, so those about unused entries of the facts file go first.
     messages.sort_by_key(|message| message.code != code::UNUSED_FACT);
     if messages.iter().any(|message| message.is_error) {
         return Err(Unusable { messages });
@@ -159,7 +159,7 @@ fn import_inspecting(files: &Files, options: &Options, inspect: patch::Inspect<'
     Ok(summary::imported(files, &objects, composed, message::grouped_except_unrendered(messages), gaps))
 }
 
-/// Refuses more workloads than a scenario may have, before any work is spent on them.
+/// Rejects input with more workloads than a scenario may have, before the expensive steps run.
 fn check_size(objects: &[objects::Object<'_>]) -> Result<(), Unusable> {
     let kinds = [kinds::Kind::Deployment, kinds::Kind::StatefulSet, kinds::Kind::DaemonSet];
     let workloads = objects.iter().filter(|object| kinds.contains(&object.kind)).count();

@@ -1,23 +1,23 @@
-//! Names of files to names of a scenario: lower-case letters, digits and dashes, each once.
+//! Converts object names into unique scenario names, which consist of lower-case letters, digits and dashes.
 
 use std::collections::BTreeSet;
 
-/// Longest name. Source: RFC 1123, a label.
+/// The maximum length of a name, which is that of a DNS label. Source: RFC 1123.
 const LONGEST: usize = 63;
 
-/// Gives each name once.
+/// Allocates names that are unique DNS labels.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Names {
     given: BTreeSet<String>,
 }
 
 impl Names {
-    /// None of these is free.
+    /// Creates an allocator that never returns one of the `taken` names.
     pub(super) fn without(taken: &[&str]) -> Names {
         Names { given: taken.iter().map(|name| (*name).to_owned()).collect() }
     }
 
-    /// The first of these that is free, or the last with a number.
+    /// Allocates the first unused name in `wanted`. If all are in use, appends a number to the last one.
     pub(super) fn give(&mut self, wanted: &[&str]) -> String {
         let labels: Vec<String> = wanted.iter().map(|name| label(name)).collect();
         let free = labels.iter().find(|name| !self.given.contains(*name)).cloned();
@@ -34,7 +34,7 @@ impl Names {
     }
 }
 
-/// The text as a label; `x` where nothing of it can stay.
+/// Converts a text to a DNS label. Returns `x` if it contains no ASCII letter or digit.
 pub(super) fn label(text: &str) -> String {
     let mut label = String::new();
     for c in text.chars().map(|c| c.to_ascii_lowercase()) {

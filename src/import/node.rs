@@ -1,55 +1,55 @@
-//! What a file says, as a tree of texts with their lines. What a text means is up to who reads it: Kubernetes takes
-//! `replicas: "3"` of a label for text and of a probe for a mistake, and `yes` for true.
+//! The tree of a parsed YAML or JSON document, with line numbers. Scalars stay text, and the caller chooses their type:
+//! in Kubernetes `"3"` is a valid label value but an invalid count, and `yes` can mean true.
 
-/// A place in the files.
+/// A location in the input: a file and a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Spot {
-    /// The file, by its number in the order of reading.
+    /// The index of the file, in the order in which the files were read.
     pub file: u32,
-    /// The line, from 1.
+    /// The line number, starting at 1.
     pub line: u32,
 }
 
-/// A value and its line.
+/// A YAML or JSON value and the line on which it starts.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Node {
     pub(super) line: u32,
     pub(super) value: Value,
 }
 
-/// What a value is.
+/// A YAML or JSON scalar, list or mapping.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Value {
-    /// Text, a number, a word, or nothing.
+    /// A string, number, boolean or null, kept as its source text.
     Scalar {
         text: Box<str>,
         quoted: bool,
     },
     List(Vec<Node>),
-    /// No key occurs twice.
+    /// A mapping with unique keys.
     Map(Vec<(Box<str>, Node)>),
 }
 
 impl Node {
-    /// Whether nothing stands there, or the word for it.
+    /// Whether the value is a YAML null: empty, `~` or `null`, without quotes.
     pub(super) fn is_null(&self) -> bool {
         matches!(&self.value, Value::Scalar { text, quoted: false } if matches!(&**text, "" | "~" | "null" | "Null" | "NULL"))
     }
 
-    /// The value of this key of a map.
+    /// Returns the value of `key`, if this node is a mapping that has it.
     pub(super) fn child(&self, key: &str) -> Option<&Node> {
         let Value::Map(entries) = &self.value else { return None };
         entries.iter().find(|(name, _)| &**name == key).map(|(_, node)| node)
     }
 
-    /// Its text, if it is one.
+    /// Returns the text of a scalar that is not null.
     pub(super) fn text(&self) -> Option<&str> {
         let Value::Scalar { text, .. } = &self.value else { return None };
         (!self.is_null()).then_some(text)
     }
 }
 
-/// A value and the file that it stands in.
+/// A reference to a parsed value, with the index of the file that contains it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct At<'a> {
     pub(super) file: u32,
@@ -57,60 +57,60 @@ pub(super) struct At<'a> {
 }
 
 impl<'a> At<'a> {
-    /// Where it stands.
+    /// Returns the file and line of the value.
     pub(super) fn spot(self) -> Spot {
         Spot { file: self.file, line: self.node.line }
     }
 
-    /// The value of this key, dots and all; none where nothing stands there.
+    /// Looks up one mapping key, which may contain dots. Returns `None` if it is missing or null.
     pub(super) fn key(self, key: &str) -> Option<At<'a>> {
         let node = self.node.child(key)?;
         (!node.is_null()).then_some(At { file: self.file, node })
     }
 
-    /// The value at the end of a path such as `spec.template.spec`.
+    /// Looks up a dotted path such as `spec.template.spec`.
     pub(super) fn get(self, path: &str) -> Option<At<'a>> {
         path.split('.').try_fold(self, At::key)
     }
 
-    /// The elements of a list; none of anything else.
+    /// Iterates over the items of a list. Empty for any other value.
     pub(super) fn items(self) -> impl Iterator<Item = At<'a>> + Clone {
         let items: &[Node] = if let Value::List(items) = &self.node.value { items } else { &[] };
         items.iter().map(move |node| At { file: self.file, node })
     }
 
-    /// The elements of the list at this path; none where there is no such list.
+    /// Iterates over the items of the list at a dotted path. Empty if there is no such list.
     pub(super) fn list(self, path: &str) -> impl Iterator<Item = At<'a>> + Clone {
         self.get(path).into_iter().flat_map(At::items)
     }
 
-    /// The keys and values of a map; none of anything else.
+    /// Iterates over the keys and values of a mapping. Empty for any other value.
     pub(super) fn entries(self) -> impl Iterator<Item = (&'a str, At<'a>)> + Clone {
         let entries: &[(Box<str>, Node)] = if let Value::Map(entries) = &self.node.value { entries } else { &[] };
         entries.iter().map(move |(key, node)| (&**key, At { file: self.file, node }))
     }
 
-    /// The text, whether or not it stands in quotes.
+    /// Returns the text of a scalar that is not null, whether or not it is quoted.
     pub(super) fn text(self) -> Option<&'a str> {
         self.node.text()
     }
 
-    /// The text at the end of a path.
+    /// Returns the text of the scalar at a dotted path.
     pub(super) fn text_at(self, path: &str) -> Option<&'a str> {
         self.get(path)?.text()
     }
 
-    /// A whole number in any form that YAML 1.1 has, as kubectl reads it; in quotes, too, which the caller may mind.
+    /// Parses an integer in any YAML 1.1 notation, as kubectl does. Unlike kubectl, it also accepts a quoted one.
     pub(super) fn whole(self) -> Option<i64> {
         whole(self.text()?.trim())
     }
 
-    /// The whole number at the end of a path, if it is not negative.
+    /// Returns the integer at a dotted path, unless it is negative.
     pub(super) fn count_at(self, path: &str) -> Option<u64> {
         self.get(path)?.whole().and_then(|number| u64::try_from(number).ok())
     }
 
-    /// True or false in any word that YAML 1.1 has for them, as kubectl reads them.
+    /// Parses a boolean in any YAML 1.1 spelling, such as `yes` or `off`, as kubectl does.
     pub(super) fn flag(self) -> Option<bool> {
         match self.text()?.to_ascii_lowercase().as_str() {
             "true" | "yes" | "on" | "y" => Some(true),
@@ -119,18 +119,18 @@ impl<'a> At<'a> {
         }
     }
 
-    /// Whether the flag at the end of a path is set.
+    /// Whether the boolean at a dotted path is present and true.
     pub(super) fn is_set(self, path: &str) -> bool {
         self.get(path).and_then(At::flag) == Some(true)
     }
 
-    /// Whether it is a number in quotes, which the API server refuses where it wants a number.
+    /// Whether the value is a quoted scalar, which the API server rejects in a numeric field.
     pub(super) fn is_quoted(self) -> bool {
         matches!(self.node.value, Value::Scalar { quoted: true, .. })
     }
 }
 
-/// Source: the YAML 1.1 types that `sigs.k8s.io/yaml` resolves plain text to.
+/// Parses a YAML 1.1 integer. Source: the types that `sigs.k8s.io/yaml` resolves plain scalars to.
 fn whole(text: &str) -> Option<i64> {
     let plain = text.replace('_', "");
     let (negative, digits) = match plain.strip_prefix('-') {

@@ -6,16 +6,16 @@ use super::pattern::Pattern;
 use super::read::{Document, Files};
 use super::selector::Selector;
 
-/// An object of the API, or of a tool that writes as it does.
+/// A Kubernetes object, or a tool's configuration with the same `apiVersion` and `kind` header.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Object<'a> {
     pub(super) kind: Kind,
-    /// `apiVersion`.
+    /// The `apiVersion` field.
     pub(super) api: &'a str,
-    /// Its kind in the API's words.
+    /// The `kind` field, spelled as in the manifest.
     pub(super) word: &'a str,
     pub(super) name: &'a str,
-    /// `default` where the file gives none.
+    /// `metadata.namespace`, or `default` if the manifest has none.
     pub(super) namespace: &'a str,
     pub(super) at: At<'a>,
 }
@@ -49,17 +49,17 @@ impl<'a> Object<'a> {
         Identity { namespace: self.namespace, kind: self.kind, word: self.word, name: self.name, scope }
     }
 
-    /// Its labels.
+    /// Returns `metadata.labels`.
     pub(super) fn labels(&self) -> Labels<'a> {
         labels(self.at, "metadata.labels")
     }
 
-    /// One of its annotations.
+    /// Returns the value of the annotation `name`.
     pub(super) fn annotation(&self, name: &str) -> Option<&'a str> {
         self.at.get("metadata.annotations")?.key(name)?.text()
     }
 
-    /// Its controller, by kind and name.
+    /// Returns the kind and name of the first owner reference.
     pub(super) fn owner(&self) -> Option<(&'a str, &'a str)> {
         let owner = self.at.list("metadata.ownerReferences").next()?;
         Some((owner.text_at("kind")?, owner.text_at("name")?))
@@ -76,28 +76,28 @@ pub(super) struct Identity<'a> {
     scope: &'a str,
 }
 
-/// Labels in the order of the file.
+/// Label keys and values, in file order.
 pub(super) type Labels<'a> = Vec<(&'a str, &'a str)>;
 
-/// The labels at a path.
+/// Reads the labels at a dotted path.
 pub(super) fn labels<'a>(at: At<'a>, path: &str) -> Labels<'a> {
     let all = at.get(path).into_iter().flat_map(At::entries);
     all.map(|(key, value)| (key, value.text().unwrap_or_default())).collect()
 }
 
-/// Which objects are wanted.
+/// Filters that select the objects to import.
 #[derive(Clone, Debug, Default)]
 pub struct Wanted {
-    /// Only these namespaces; all if there is none. What has no namespace is always wanted.
+    /// The namespaces to import, or empty for all. Cluster-scoped objects are always imported.
     pub namespaces: Vec<String>,
-    /// Only workloads with these labels, as `kubectl --selector` has them.
+    /// Imports only the workloads whose labels match, like `kubectl --selector`.
     pub selector: Option<Selector>,
-    /// None whose file, namespace, or namespace and name are like one of these.
+    /// Skips the objects whose file name, namespace or `NAMESPACE/NAME` matches one of these patterns.
     pub exclude: Vec<Pattern>,
 }
 
-/// All wanted objects, sorted by [`Identity`] so that the order of the files does not affect the scenario. Several
-/// definitions of one object stay in file order.
+/// Returns the objects that pass the filters, sorted by [`Identity`] so that the order of the files does not affect the
+/// scenario. Several definitions of one object stay in file order.
 pub(super) fn objects<'a>(files: &'a Files, wanted: &Wanted) -> Vec<Object<'a>> {
     let mut all = Flattened::of(&files.documents).objects;
     all.retain(|object| wanted.has(object, &files.names[object.at.file as usize]));
@@ -105,7 +105,7 @@ pub(super) fn objects<'a>(files: &'a Files, wanted: &Wanted) -> Vec<Object<'a>> 
     all
 }
 
-/// Whether a workload's template says nothing of its containers.
+/// Whether a workload's pod template has no containers, as is typical of a kustomize patch.
 pub(super) fn is_patch(object: &Object<'_>) -> bool {
     let templated = makes_pods(object.kind) && object.kind != Kind::Pod;
     templated && object.at.list("spec.template.spec.containers").next().is_none()
@@ -115,7 +115,7 @@ impl Wanted {
     fn has(&self, object: &Object<'_>, file: &str) -> bool {
         let named = format!("{}/{}", object.namespace, object.name);
         let excluded = |pattern: &Pattern| [file, object.namespace, &named].iter().any(|text| pattern.fits(text));
-        // An object without `spec` may be truncated before its namespace, and must reach the checks for damage.
+        // An object without `spec` may be truncated before its namespace. Keep it, so that the truncation is reported.
         let has_default_namespace = is_namespaced(object.kind) && object.at.key("spec").is_some();
         let namespace = object.at.text_at("metadata.namespace").is_none() && !has_default_namespace
             || self.namespaces.is_empty()
@@ -138,7 +138,7 @@ const fn is_namespaced(kind: Kind) -> bool {
 /// The `apiVersion` and `kind` that a typed list such as `PodList` gives to its items.
 type Inherited<'a> = Option<(&'a str, &'a str)>;
 
-/// Documents with all lists expanded.
+/// The objects in a set of documents, with all lists expanded.
 #[derive(Debug, Default)]
 pub(super) struct Flattened<'a> {
     pub(super) objects: Vec<Object<'a>>,
@@ -190,7 +190,7 @@ impl<'a> Flattened<'a> {
     }
 }
 
-/// The version and kind that `selfLink` tells: `/apis/apps/v1/namespaces/default/deployments/web`.
+/// Derives `apiVersion` and `kind` from a `selfLink` such as `/apis/apps/v1/namespaces/default/deployments/web`.
 fn linked<'a>(at: At<'a>) -> Option<(&'a str, &'a str)> {
     const PLURALS: [(&str, &str); 9] = [
         ("nodes", "Node"),

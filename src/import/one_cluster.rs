@@ -1,12 +1,12 @@
-//! Input that defines several clusters, although a scenario describes only one.
+//! Handles input that defines several clusters. A scenario can describe only one.
 
 use super::kinds::Kind;
 use super::message::{Message, code};
 use super::objects::Object;
 use super::read::Files;
 
-/// Reports several cluster definitions as an error, unless the input also has Nodes. The export of a Cluster API
-/// management cluster has both; it keeps the first definition and the objects that belong to it, with a warning.
+/// Reports several cluster definitions as an error, unless the input also has Nodes, as the export of a Cluster API
+/// management cluster does. In that case it keeps the first definition and its objects, and returns a warning.
 pub(super) fn one_cluster(objects: &mut Vec<Object<'_>>, files: &Files) -> Option<Message> {
     let is_definition =
         |object: &Object<'_>| matches!(object.kind, Kind::KopsCluster | Kind::ClusterApi | Kind::Eksctl | Kind::Local);

@@ -1,4 +1,4 @@
-//! The scenario as text: each value with where it is from, always in the same words, so that `grep` finds them.
+//! Renders a scenario as TOML. A comment gives the origin of each value, in fixed wording that `grep` can find.
 
 use std::fmt::Write;
 
@@ -6,13 +6,13 @@ use super::node::Spot;
 use super::sheet::{Lost, Origin, Row, Table, quoted};
 use crate::config::escaped;
 
-/// Longest line that a comment stands at the end of.
+/// The maximum width of a line with a trailing comment. If it would be wider, the comment goes above the value.
 const COLUMNS: usize = 110;
 
 /// The smallest request, in millicores or MiB, that a scenario accepts without a warning about the missing unit.
 const UNAMBIGUOUS_AMOUNT: u32 = 10;
 
-/// Says what the words mean.
+/// The header of a scenario file, which explains the origin comments.
 const HEAD: &str = "\
 # Written by `rollproof import`. Comments show the origin of each value:
 #   read FILE:LINE        the value comes from this line of the input
@@ -21,7 +21,7 @@ const HEAD: &str = "\
 schema = 1
 ";
 
-/// The whole text.
+/// Renders all tables as TOML. `names` are the input's file names.
 pub(super) fn page(tables: &[Table], names: &[String]) -> String {
     let mut text = HEAD.to_owned();
     for table in tables {
@@ -69,12 +69,12 @@ fn written_value(row: &Row) -> String {
     }
 }
 
-/// A lost field in words.
+/// Formats the `not simulated:` comment for an unsupported field.
 pub(super) fn said(lost: &Lost, names: &[String]) -> String {
     format!("not simulated: {} ({}): {}", escaped(&lost.field), place(lost.spot, names), escaped(&lost.reason))
 }
 
-/// `FILE:LINE`.
+/// Formats a location as `FILE:LINE`.
 pub(super) fn place(spot: Spot, names: &[String]) -> String {
     let name = names.get(spot.file as usize).map_or("", String::as_str);
     format!("{}:{}", escaped(name), spot.line)

@@ -42,7 +42,7 @@ pub(super) fn parse(name: &str, text: &str) -> Result<Parsed, Unparsed> {
         let text = "the input is kubectl table output, not YAML or JSON";
         return Err(Unparsed::Invalid(Message::error(code::NO_OBJECT, name, text).help(EXPORT_HELP)));
     }
-    // Checked first, because some placements of these lines are valid YAML.
+    // Check for conflict markers and kubectl errors first, because in some positions they are valid YAML.
     if let Some(error) = pieces.iter().find_map(|piece| foreign_line(name, *piece)) {
         return Err(Unparsed::Invalid(error));
     }
@@ -66,7 +66,7 @@ pub(super) fn is_failed_export(text: &str) -> bool {
     unrendered::is_table(text) || text.starts_with(SERVER_ERROR)
 }
 
-/// Reports the first Git conflict marker or kubectl error in a piece.
+/// Reports the first Git conflict marker or kubectl error in a segment of the file.
 fn foreign_line(name: &str, piece: Piece<'_>) -> Option<Message> {
     let is_marker = |line: &str| line.starts_with("<<<<<<<") || line.starts_with(">>>>>>>") || line == "=======";
     let mut lines = piece.text.lines().zip(piece.line..);
@@ -99,7 +99,7 @@ fn parse_piece(piece: Piece<'_>) -> Result<Parsed, Fault> {
     })
 }
 
-/// Describes a fault at byte `offset` of the file.
+/// Converts a parse error at byte `offset` of the file into a message, or recognizes the file as a template.
 fn explain(name: &str, text: &str, offset: usize, fault: &Fault) -> Unparsed {
     let offset = (0..=offset.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
     let line_start = text[..offset].rfind('\n').map_or(0, |newline| newline + 1);

@@ -1,13 +1,13 @@
-//! Names with `*` for anything, as shells have them.
+//! Glob patterns with `*` as the only wildcard.
 
 use std::str::FromStr;
 
-/// A name in which `*` stands for any text, slashes too.
+/// A glob pattern in which `*` matches any text, including slashes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pattern(String);
 
 impl Pattern {
-    /// Whether it is like this whole text.
+    /// Whether the pattern matches all of `text`.
     pub fn fits(&self, text: &str) -> bool {
         let mut parts = self.0.split('*');
         let Some(mut rest) = parts.next().and_then(|first| text.strip_prefix(first)) else { return false };

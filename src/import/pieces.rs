@@ -1,24 +1,26 @@
-//! A text cut into what a parser can read: JSON objects one after another, YAML, and between them what programs said
-//! meanwhile. `kubectl cluster-info dump` writes objects without a mark between them and logs between those; a
-//! redirected `kubectl get` begins with its warnings.
+//! Splits a file into segments that can be parsed separately: single JSON values and YAML streams.
+//!
+//! `kubectl cluster-info dump` writes objects without separators and puts container logs between them, and redirected
+//! `kubectl get` output can start with warnings.
 
-/// A part of a text that is one stream of YAML or one value of JSON.
+/// A segment of a file that is one YAML stream or one JSON value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Piece<'t> {
     pub(super) text: &'t str,
-    /// Where it begins, in bytes.
+    /// The segment's byte offset in the file.
     pub(super) start: usize,
-    /// Its first line, from 1.
+    /// The number of the segment's first line, starting at 1.
     pub(super) line: u32,
 }
 
-/// Around the logs of each container in a dump. Source: kubectl `pkg/cmd/clusterinfo/clusterinfo_dump.go`.
+/// The markers around each container's logs in `kubectl cluster-info dump`. Source: kubectl
+/// `pkg/cmd/clusterinfo/clusterinfo_dump.go`.
 const LOGS: (&str, &str) = ("==== START logs", "==== END logs");
 
 /// The line after which `helm install --dry-run` prints the free-form notes of a chart.
 const HELM_NOTES: &str = "NOTES:";
 
-/// The pieces of a text, in order.
+/// Splits a text into YAML and JSON segments, and skips container logs and Helm notes.
 pub(super) fn pieces(text: &str) -> Vec<Piece<'_>> {
     let mut cutter = Cutter { text, at: 0, line: 1, pieces: Vec::new() };
     while cutter.at < text.len() {
@@ -29,7 +31,7 @@ pub(super) fn pieces(text: &str) -> Vec<Piece<'_>> {
 
 struct Cutter<'t> {
     text: &'t str,
-    /// How far it is cut, in bytes, and that byte's line.
+    /// The byte offset of the remaining text. `line` is its line number.
     at: usize,
     line: u32,
     pieces: Vec<Piece<'t>>,
@@ -73,7 +75,7 @@ fn is_helm_notes(text: &str) -> bool {
     text.strip_prefix(HELM_NOTES).is_some_and(|rest| rest.lines().next().is_none_or(|rest| rest.trim().is_empty()))
 }
 
-/// Helm's notes extend to the end of the text, unless further manifests were appended after a `---`.
+/// Returns the offset at which Helm's notes end: the end of the text, or a `---` that starts an appended manifest.
 fn end_of_notes(text: &str) -> usize {
     let starts_manifest = |at: &usize| {
         let mut lines = text[*at..].lines();
@@ -87,7 +89,7 @@ fn end_of_line(text: &str, from: usize) -> usize {
     text[from..].find('\n').map_or(text.len(), |end| from + end + 1)
 }
 
-/// Where the bracket that a text begins with is closed; its end where it is not.
+/// Returns the offset after the bracket that closes the text's first one, or the text's length if it is unclosed.
 fn end_of_json(text: &str) -> usize {
     let (bytes, mut depth, mut at) = (text.as_bytes(), 0_usize, 0);
     while let Some(byte) = bytes.get(at) {
@@ -107,7 +109,7 @@ fn end_of_json(text: &str) -> usize {
     text.len()
 }
 
-/// Where the quote stands that closes a string.
+/// Returns the offset of the quote that closes a JSON string, searching from `at`.
 fn end_of_string(bytes: &[u8], mut at: usize) -> usize {
     while let Some(byte) = bytes.get(at) {
         match byte {
@@ -119,8 +121,8 @@ fn end_of_string(bytes: &[u8], mut at: usize) -> usize {
     bytes.len()
 }
 
-/// Where JSON or logs begin after YAML, at a line of their own; or another object, where files were joined without a mark
-/// between them: `cat *.yaml`.
+/// Returns the offset of the first line that starts JSON, logs, Helm notes, or another object without a `---` before
+/// it, as in the output of `cat *.yaml`.
 fn end_of_yaml(text: &str) -> usize {
     const FIRST: [&str; 2] = ["apiVersion:", "kind:"];
     let (mut at, mut seen) = (0, [false; 2]);

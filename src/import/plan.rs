@@ -1,4 +1,4 @@
-//! What is asked of the cluster: its name, the version to go to, and who takes it there.
+//! Determines the scenario's name, the start and target versions of the upgrade, and the upgrade strategy.
 
 use super::facts::Facts;
 use super::live::ServerVersion;
@@ -10,17 +10,17 @@ use super::versions::{NEWEST, next_minor, version};
 use crate::base::Version;
 use crate::strategy::catalog;
 
-/// What the command line asks for.
+/// The requested upgrade, with the inputs that do not come from Kubernetes objects.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Plan<'o> {
     pub(super) to: Option<Version>,
     pub(super) strategy: Option<&'o str>,
-    /// Known only for a live cluster.
+    /// The API server's version. Known only for a live cluster.
     pub(super) server_version: Option<ServerVersion>,
     pub(super) facts: Option<&'o Facts>,
 }
 
-/// Refuses what cannot be meant.
+/// Validates the `--to` and `--strategy` options.
 pub(super) fn plan<'o>(to: Option<&str>, strategy: Option<&'o str>) -> Result<Plan<'o>, Message> {
     let target = to.map(|text| match version(text) {
         Some((found, _)) => Ok(found),
@@ -46,7 +46,7 @@ pub(super) fn head(cluster: &Cluster) -> Table {
     table
 }
 
-/// The version that the upgrade starts from.
+/// Returns the Kubernetes version that the upgrade starts from.
 pub(super) fn from(cluster: &Cluster, plan: &Plan<'_>) -> Known<Version> {
     // If the control plane is already at the target, the rest of the upgrade starts from the version of the nodes.
     let is_start = |server: &ServerVersion| cluster.version.is_none() || plan.to.is_none_or(|to| server.version < to);
@@ -83,7 +83,7 @@ pub(super) fn versions(table: &mut Table, cluster: &Cluster, plan: &Plan<'_>) {
 /// The strategy for input that names no provider and no upgrade tool.
 const FALLBACK: &str = "eks-managed";
 
-/// The `[strategy]` table. Also writes each pool's own tool and settings to the pool.
+/// Builds the `[strategy]` table, and adds rows to the node pools that have their own upgrade tool or settings.
 pub(super) fn strategy(cluster: &mut Cluster, plan: &Plan<'_>) -> Table {
     let mut table = Table::new("[strategy]");
     let found = cluster.strategy.clone().unwrap_or_else(|| {

@@ -1,22 +1,24 @@
-//! Writes each node pool's upgrade tool and rolling settings to the scenario, as far as they differ from `[strategy]`.
+//! Writes each node pool's upgrade tool and rolling update settings, where they differ from `[strategy]`.
 
 use super::machines::{Pool, are_related};
 use super::sheet::{Lost, Row, Table, quoted};
 use crate::strategy::per_pool::{PoolTool, can_combine};
 
-/// Settings that stay with their pools, because in `[strategy]` they would apply to the control plane too.
+/// Settings that are always written per node pool, because in `[strategy]` they would apply to the control plane too.
 const ALSO_CONTROL_PLANE: [&str; 2] = ["drain_and_terminate", "node_drain_timeout"];
 
-/// The cluster's strategy.
+/// The names of the detected and the simulated upgrade strategy of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tools<'o> {
-    /// According to the input.
+    /// The strategy that the input indicates.
     pub(super) detected: &'static str,
-    /// In the scenario. `--strategy` replaces the detected tool, but not other tools that some pools have.
+    /// The strategy of the scenario. `--strategy` replaces the detected one, but not the other tools of some node
+    /// pools.
     pub(super) chosen: &'o str,
 }
 
-/// Fills in the pools' `rows`. A setting on which all pools of the cluster's tool agree goes to `strategy` instead.
+/// Adds each node pool's upgrade settings to its `rows`. A setting that is the same in all pools that use the cluster's
+/// upgrade tool goes to the `strategy` table instead.
 pub(super) fn assign(pools: &mut [Pool], tools: Tools<'_>, strategy: &mut Table) {
     let mut followers: Vec<(&mut Pool, Vec<Row>)> = Vec::new();
     for pool in pools {
@@ -48,7 +50,8 @@ fn nested(row: Row) -> Row {
     Row { key: format!("strategy.{}", row.key), ..row }
 }
 
-/// The pool's tool, if it is not the cluster's. One that cannot be simulated with the cluster's is reported instead.
+/// Returns the node pool's upgrade tool if it differs from the cluster's. If the two cannot be simulated together,
+/// records a gap and returns `None`.
 fn own_tool(pool: &mut Pool, tools: Tools<'_>) -> Option<&'static str> {
     let is_era_of_kops = |name: &str| name.starts_with("kops") && are_related(name, tools.detected);
     let own = pool.tool_name().filter(|own| *own != tools.detected && *own != tools.chosen && !is_era_of_kops(own))?;
@@ -67,7 +70,7 @@ fn own_tool(pool: &mut Pool, tools: Tools<'_>) -> Option<&'static str> {
     None
 }
 
-/// The pool's settings that apply when the strategy `name` upgrades it.
+/// Returns the node pool's settings that the strategy `name` supports, and lists the others as not simulated.
 fn settings(pool: &mut Pool, name: &str) -> Vec<Row> {
     let Some(tool) = pool.tool.as_ref().filter(|tool| are_related(tool.name.value, name)) else { return Vec::new() };
     let keys = PoolTool::find(name).map_or(&[][..], |tool| tool.keys);

@@ -12,7 +12,7 @@ use super::read::MAX_BYTES;
 /// How often the stop flag is checked while a program runs. Estimate: too short for a user to notice.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The output of a program that ran to its end.
+/// The output of a program that ran to completion.
 #[derive(Debug)]
 pub(super) struct Output {
     pub(super) succeeded: bool,
@@ -52,7 +52,7 @@ impl RunError {
 
 /// Runs the command, and kills it after `limit` or as soon as `stop` is set.
 pub(super) fn run(command: &mut Command, limit: Duration, stop: &AtomicBool) -> Result<Output, RunError> {
-    // Our own stdin may carry manifests.
+    // The child must not inherit stdin, which may carry manifests.
     let spawned = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = spawned.map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => RunError::NotInstalled,
@@ -85,7 +85,7 @@ fn collect(child: &mut Child, limit: Duration, stop: &AtomicBool) -> Result<Outp
     Ok(Output { succeeded: child.wait().map_err(RunError::Io)?.success(), stdout, stderr })
 }
 
-/// Each pipe needs its own thread: a program blocks when either of them is full.
+/// Reads a pipe to its end on a new thread. stdout and stderr need one each: a program blocks when either is full.
 fn read_in_background(pipe: Option<impl Read + Send + 'static>) -> Receiver<io::Result<Vec<u8>>> {
     let (sender, receiver) = channel();
     if let Some(pipe) = pipe {

@@ -1,4 +1,4 @@
-//! CPU and memory quantities of manifests.
+//! Parses the CPU and memory quantities in manifests.
 
 use super::node::At;
 use crate::config::Resource;
@@ -16,7 +16,7 @@ pub(super) fn mebibytes(text: &str) -> Option<u32> {
     Resource::Memory.read(text).map(|amount| amount.min(MAX_AMOUNT) as u32)
 }
 
-/// CPU and memory in a table of resources; `None` for what is not there.
+/// Reads millicores and MiB from a resource list such as `requests`. Each is `None` if it is missing or invalid.
 pub(super) fn cpu_and_memory(at: Option<At<'_>>) -> (Option<u32>, Option<u32>) {
     let text = |key: &str| at.and_then(|at| at.key(key)).and_then(At::text);
     (text("cpu").and_then(millicores), text("memory").and_then(mebibytes))

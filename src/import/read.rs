@@ -20,16 +20,16 @@ use super::{damage, inner_form, page, terraform, unrendered};
 use crate::config::code as config_code;
 use crate::config::{no_text, utf16};
 
-/// Most that is read at a time, all files together: 1 GiB. A dump of 5,000 nodes has 300 MB.
+/// The maximum total size of the input: 1 GiB. A dump of 5,000 nodes has 300 MB.
 pub const MAX_BYTES: u64 = 1 << 30;
-/// Most files of a folder: no more are looked at.
+/// The maximum number of files below one directory.
 pub const MAX_FILES: usize = MAX_ENTRIES;
-/// Standard input that has named no object after so many bytes holds none; it is also all that a scenario may have.
+/// Standard input is rejected if no Kubernetes object appears within this many bytes.
 const SNIFFED: usize = 4 << 20;
-/// What standard input is called.
+/// The file name of standard input in messages.
 const STDIN: &str = "<stdin>";
 
-/// A document of a file.
+/// A parsed YAML or JSON document, with the index of its file.
 #[derive(Clone, Debug)]
 pub(super) struct Document {
     pub(super) file: u32,
@@ -60,14 +60,15 @@ pub struct Files {
     pub(super) names: Vec<String>,
     pub(super) documents: Vec<Document>,
     pub(super) messages: Vec<Message>,
-    /// Set if the input includes a live cluster.
+    /// The server version and missing permissions, if the input includes a live cluster.
     pub(super) live: Option<Live>,
     pub(super) skipped: Vec<Skipped>,
     pub(super) facts: super::facts::Facts,
     kustomizations: Vec<Kustomization>,
     /// The role of each file in `names`. Known only after all files are read.
     roles: Vec<Role>,
-    /// By file index. Files that end with a closing bracket are evidently complete and have no entry.
+    /// The end of each block-style YAML file, by file index. A file that ends with a closing bracket is complete and
+    /// has no entry.
     open_ends: BTreeMap<u32, OpenEnd>,
     bytes: u64,
 }
@@ -82,7 +83,8 @@ impl Files {
         Files::read_unchecked(paths, stdin, &[]).checked()
     }
 
-    /// Does not open files whose path matches an `exclude` pattern. Call [`Files::checked`] after adding other input.
+    /// Like [`Files::read`], but skips paths that match `exclude` and does not validate. Call [`Files::checked`] after
+    /// adding any other input.
     pub(super) fn read_unchecked(paths: &[PathBuf], stdin: &mut dyn Read, exclude: &[Pattern]) -> Files {
         let mut files = Files::default();
         let mut asked = BTreeSet::new();
@@ -97,22 +99,22 @@ impl Files {
         files
     }
 
-    /// The same of a text in memory; `name` stands for the file in messages.
+    /// Parses a text in memory. `name` is its file name in messages.
     ///
     /// # Errors
-    /// With everything that cannot be read.
+    /// Lists every problem that makes the text unreadable.
     pub fn of_text(name: &str, text: &str) -> Result<Files, Unusable> {
         let mut files = Files::default();
         files.bytes(name.to_owned(), text.as_bytes().to_vec(), true);
         files.checked()
     }
 
-    /// `FILE:LINE` of a value.
+    /// Formats the location of a value as `FILE:LINE`.
     pub(super) fn place(&self, at: At<'_>) -> String {
         page::place(at.spot(), &self.names)
     }
 
-    /// The role of the file that contains a value.
+    /// Returns the kustomize role of the file that contains a value.
     pub(super) fn role(&self, at: At<'_>) -> &Role {
         self.roles.get(at.file as usize).unwrap_or(&Role::Standalone)
     }
@@ -218,7 +220,7 @@ impl Files {
 
     fn file(&mut self, path: &Path, is_named: bool) {
         let name = path.display().to_string();
-        // Before opening, because opening a pipe waits for its other end; a pipe that was named is waited for.
+        // Check the file type first, because opening a device can block. A pipe that the user named is still opened.
         let metadata = fs::metadata(path);
         if metadata.as_ref().is_ok_and(|metadata| is_device(metadata.file_type())) {
             let help = "use `-` to read from standard input";
@@ -306,7 +308,7 @@ impl Files {
         }
     }
 
-    /// Adds the documents of the file that was named last.
+    /// Adds the documents of the last file in `names`.
     fn add(&mut self, name: String, text: &str, parsed: Parsed, is_named: bool) {
         let file = self.names.len() as u32 - 1;
         let (first, known_kustomizations) = (self.documents.len(), self.kustomizations.len());
@@ -365,7 +367,7 @@ fn decode(name: &str, bytes: Vec<u8>, is_named: bool) -> Result<Option<String>, 
     }))
 }
 
-/// Whether it is a terminal, a disk or an endless source such as `/dev/zero`.
+/// Whether the file is a device: a terminal, a disk or an endless source such as `/dev/zero`.
 #[cfg(unix)]
 fn is_device(kind: fs::FileType) -> bool {
     use std::os::unix::fs::FileTypeExt;

@@ -10,10 +10,10 @@ use std::time::Duration;
 use super::message::{Message, code};
 use super::program::{self, Output, RunError};
 
-/// Estimate: enough to clone the remote bases of a kustomization.
+/// The time limit for kustomize or helm. An estimate: enough to clone the remote bases of a kustomization.
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 
-/// The file names that mark a directory, in order of precedence.
+/// The file names that mark a directory as a kustomization or a Helm chart, in order of precedence.
 const MARKERS: [(&str, Tool); 4] = [
     ("kustomization.yaml", Tool::Kustomize),
     ("kustomization.yml", Tool::Kustomize),
@@ -38,7 +38,7 @@ enum Tool {
     Helm,
 }
 
-/// A directory that a tool can render.
+/// A directory that kustomize or helm can render.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Renderable {
     directory: PathBuf,
@@ -62,7 +62,7 @@ impl Renderable {
         format!("{} (rendered)", self.directory.display())
     }
 
-    /// Runs the tool and returns the manifests.
+    /// Runs kustomize or helm and returns the manifests.
     pub(super) fn render(&self, stop: &AtomicBool) -> Result<Vec<u8>, Message> {
         let place = self.directory.display().to_string();
         let attempt = |mut command: Command, arguments: &[&str]| {

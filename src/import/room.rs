@@ -1,18 +1,20 @@
-//! Machines that no file counts or sizes: as many, and as large, as the pods need.
+//! Estimates the count and size of nodes from the pods' requests when the input does not specify them.
 
 use super::apps::{App, Shape};
 use super::machines::Pool;
 use super::sheet::Known;
 
-/// A machine of 4 cores and 16 GiB less what its node keeps: the middle of what people run.
+/// The allocatable millicores and MiB of a typical node with 4 cores and 16 GiB.
 pub(super) const USUAL: (u32, u32) = (3_900, 14_000);
-/// The zones of an invented node pool, and its fewest nodes; an estimate for a regional cluster.
+/// The zone count of an assumed node pool, and the minimum of an estimated node count. An estimate for a regional
+/// cluster.
 pub(super) const ASSUMED_ZONES: u32 = 3;
 /// The reasons that mark a node size and a node count as estimated from the pods' requests.
 pub(super) const ESTIMATED_SIZE: &str = "node size not found in the input; sized to fit the largest pods";
 pub(super) const ESTIMATED_COUNT: &str = "node count not found in the input; enough for all pods plus 50% headroom";
 
-/// What the pods ask for: the largest one, all together, and the most that must stand apart.
+/// The pods' demand: the largest request, the per-node DaemonSet requests, the totals, and the most replicas that need
+/// separate nodes. Requests are in millicores and MiB.
 struct Needs {
     largest: (u32, u32),
     daemons: (u32, u32),
@@ -43,7 +45,8 @@ fn needs(apps: &[App<'_>]) -> Needs {
     needs
 }
 
-/// Fills in what pools lack, and makes one where there is none and the masters run no apps.
+/// Estimates the missing node sizes and counts. Adds a node pool if there is none and the control-plane nodes run no
+/// workloads.
 pub(super) fn fill(pools: &mut Vec<Pool>, apps: &[App<'_>], runs_on_masters: bool) {
     let needs = needs(apps);
     if pools.is_empty() && !runs_on_masters {
@@ -53,7 +56,7 @@ pub(super) fn fill(pools: &mut Vec<Pool>, apps: &[App<'_>], runs_on_masters: boo
     }
     let open = pools.iter().filter(|pool| !pool.is_tainted()).count().max(1) as u64;
     for pool in pools {
-        // A machine has room for its DaemonSets and for two of the largest pods.
+        // A node fits its DaemonSet pods and two of the largest pods.
         let size =
             |largest: u32, daemons: u32, usual: u32| largest.saturating_mul(2).saturating_add(daemons).max(usual);
         let cpu = pool
@@ -67,7 +70,7 @@ pub(super) fn fill(pools: &mut Vec<Pool>, apps: &[App<'_>], runs_on_masters: boo
         if pool.count.is_some() {
             continue;
         }
-        // Two thirds full, as clusters are on an ordinary day.
+        // Size the pool to be two-thirds full, a typical utilization.
         let by =
             |all: u64, room: u32, daemons: u32| (all * 3).div_ceil(2 * u64::from(room.saturating_sub(daemons).max(1)));
         let most = by(needs.all.0, cpu, needs.daemons.0).max(by(needs.all.1, memory, needs.daemons.1)).max(by(

@@ -5,14 +5,14 @@ pub use crate::config::selector::Selector;
 use crate::config::selector::{Rule, Test};
 
 impl Selector {
-    /// `matchLabels` and `matchExpressions`, as budgets, webhooks and affinities have them. An empty one fits all.
+    /// Reads a LabelSelector with `matchLabels` and `matchExpressions`. An empty one matches everything.
     pub(super) fn of(at: At<'_>) -> Selector {
         let mut selector = Selector::plain(at.key("matchLabels"));
         selector.expressions(at.list("matchExpressions"));
         selector
     }
 
-    /// A table of labels, as Services and nodeSelectors have it.
+    /// Reads a plain map of labels, such as a Service's `selector` or a `nodeSelector`.
     pub(super) fn plain(at: Option<At<'_>>) -> Selector {
         let rule = |(key, value): (&str, At<'_>)| Rule {
             key: key.to_owned(),
@@ -21,7 +21,7 @@ impl Selector {
         Selector { rules: at.into_iter().flat_map(At::entries).map(rule).collect() }
     }
 
-    /// Further rules of the form `{key, operator, values}`.
+    /// Adds requirements of the form `{key, operator, values}`.
     pub(super) fn expressions<'a>(&mut self, all: impl Iterator<Item = At<'a>>) {
         for at in all {
             let values: Vec<String> = at.list("values").filter_map(|value| Some(value.text()?.to_owned())).collect();

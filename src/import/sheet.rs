@@ -1,4 +1,4 @@
-//! The scenario that is being written: tables, their values, and where each value is from.
+//! The in-memory form of the scenario being built: TOML tables, their rows, and the origin of each value.
 
 use std::fmt::Display;
 
@@ -7,25 +7,25 @@ use super::node::Spot;
 use crate::config::printed::printed_value;
 use crate::config::{Place, Value as TomlValue, ValueKind};
 
-/// Where a value is from.
+/// The source of a value in an imported scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// It stands in a file.
+    /// Read from this location in the input.
     Taken(Spot),
-    /// No file says it; this is why it is as it is.
+    /// Assumed for this reason, because the input does not specify it.
     Guessed(String),
-    /// This option of the command line says it.
+    /// Set by this command-line option.
     Asked(&'static str),
 }
 
 impl Origin {
-    /// A guess for this reason.
+    /// Marks a value as assumed for `reason`.
     pub(super) fn guess(reason: impl Into<String>) -> Origin {
         Origin::Guessed(reason.into())
     }
 }
 
-/// A value that knows where it is from.
+/// A value together with its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Known<T> {
     pub(super) value: T,
@@ -42,38 +42,38 @@ impl<T> Known<T> {
     }
 }
 
-/// A line of a table.
+/// One `key = value` line of a scenario table, with its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Row {
-    /// A key, or a path of several.
+    /// The TOML key, which may be dotted.
     pub(super) key: String,
-    /// The value in TOML.
+    /// The value, formatted as TOML.
     pub(super) value: String,
     pub(super) origin: Origin,
 }
 
-/// A field that no key of a scenario can say.
+/// A field of the input that is not simulated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Lost {
-    /// The field in Kubernetes' words.
+    /// The name of the field in the Kubernetes object.
     pub(super) field: String,
-    /// What is missing by it.
+    /// Why the field is not simulated, or how the simulation differs as a result.
     pub(super) reason: String,
     pub(super) spot: Spot,
 }
 
-/// A table of the scenario.
+/// A TOML table of the scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Table {
-    /// `[cluster]`, `[[node_pool]]`; empty for what stands before all tables.
+    /// The header, such as `[cluster]` or `[[node_pool]]`. Empty for the top-level table.
     pub(super) header: String,
     /// The Kubernetes object that a workload's table stands for, as `KIND NAMESPACE/NAME`.
     pub(super) object: Option<String>,
     pub(super) rows: Vec<Row>,
     pub(super) lost: Vec<Lost>,
-    /// Unlike `lost`, these could hide a violation. They are written at the end of the scenario.
+    /// Unsupported input that, unlike `lost`, could hide a violation. Written at the end of the scenario.
     pub(super) gaps: Vec<Gap>,
-    /// A line that a user may want to put in, and when.
+    /// An explanation and a suggested TOML line, both written as comments.
     pub(super) hint: Option<(String, String)>,
 }
 
@@ -82,43 +82,43 @@ impl Table {
         Table { header: header.into(), ..Table::default() }
     }
 
-    /// Sets a key to a value of TOML.
+    /// Appends a row. `value` must format as valid TOML.
     pub(super) fn row(&mut self, key: &str, value: impl Display, origin: Origin) {
         self.rows.push(Row { key: key.to_owned(), value: value.to_string(), origin });
     }
 
-    /// Sets a key to what stands in a file.
+    /// Appends a row whose value was read from the input at `spot`.
     pub(super) fn taken(&mut self, key: &str, value: impl Display, spot: Spot) {
         self.row(key, value, Origin::Taken(spot));
     }
 
-    /// Sets a key to what no file says.
+    /// Appends a row whose value is assumed for `reason`.
     pub(super) fn guessed(&mut self, key: &str, value: impl Display, reason: impl Into<String>) {
         self.row(key, value, Origin::guess(reason));
     }
 
-    /// Sets a key to a number that knows where it is from.
+    /// Appends a row for a number that already has an origin.
     pub(super) fn known(&mut self, key: &str, known: &Known<u32>) {
         self.row(key, known.value, known.origin.clone());
     }
 
-    /// Notes a field that no key can say.
+    /// Lists a field of the input as not simulated.
     pub(super) fn lose(&mut self, field: &str, reason: impl Into<String>, spot: Spot) {
         self.lost.push(Lost { field: field.to_owned(), reason: reason.into(), spot });
     }
 
-    /// Whether it has this key.
+    /// Whether the table has a row with this key.
     pub(super) fn has(&self, key: &str) -> bool {
         self.rows.iter().any(|row| row.key == key)
     }
 }
 
-/// A text in the quotes of TOML.
+/// Formats a text as a TOML string.
 pub(super) fn quoted(text: &str) -> String {
     printed_value(&TomlValue { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere })
 }
 
-/// Seconds as a scenario writes them.
+/// Formats seconds as a TOML duration string, such as `"30s"`.
 pub(super) fn seconds(count: u64) -> String {
     format!("\"{count}s\"")
 }
@@ -126,7 +126,7 @@ pub(super) fn seconds(count: u64) -> String {
 /// The longest array that is written on one line, in bytes.
 const INLINE_MAX: usize = 80;
 
-/// TOML values as an array: on one line if it is short, otherwise one value a line.
+/// Formats TOML values as an array: on one line if it is short, otherwise one value per line.
 pub(super) fn list(values: impl Iterator<Item = String>) -> String {
     let values: Vec<String> = values.collect();
     match values.join(", ") {

@@ -10,7 +10,7 @@ use super::message::{Message, code};
 use super::objects::{Object, makes_pods};
 use super::read::Files;
 
-/// An error for each such hook.
+/// Returns an error for each `sleep` hook that is longer than its pod's termination grace period.
 pub(super) fn check(objects: &[Object<'_>], files: &Files) -> Vec<Message> {
     let mut errors = Vec::new();
     // A kustomization that is not built may raise the grace period.

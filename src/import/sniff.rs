@@ -1,9 +1,9 @@
-//! Whether bytes hold manifests or a scenario: both come by the same argument.
+//! Tells manifests from a scenario file by their contents, because the same argument accepts both.
 
 use crate::config::utf16;
 
-/// Whether this begins as YAML or JSON does, and not as TOML: by what comes first outside of comments, a colon or an equals
-/// sign.
+/// Whether the input starts like YAML or JSON rather than TOML. Unless a bracket or dash decides, the test is whether a
+/// colon or an equals sign comes first outside comments.
 pub fn is_manifests(bytes: &[u8]) -> bool {
     let text = utf16(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned());
     let text = text.trim_start_matches('\u{feff}');
@@ -20,7 +20,7 @@ pub fn is_manifests(bytes: &[u8]) -> bool {
         }
         match line.find([':', '=']) {
             Some(at) => return line[at..].starts_with(':'),
-            // A table of kubectl, or a message: neither is TOML.
+            // Several words without a separator are kubectl table output or a log message, not TOML.
             None if line.split_whitespace().count() > 1 => return true,
             None => {}
         }
@@ -28,7 +28,8 @@ pub fn is_manifests(bytes: &[u8]) -> bool {
     false
 }
 
-/// Whether an object is named somewhere, by its kind and by metadata: what has none after megabytes will have none.
+/// Whether the bytes contain both a type field such as `apiVersion` and a `metadata` field. A stream without both in
+/// its first megabytes is unlikely to contain Kubernetes objects.
 pub fn names_a_kind(bytes: &[u8]) -> bool {
     const KIND: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
     const DATA: [&[u8]; 3] = [b"metadata", b"m\0e\0t\0a\0d\0", b"\"ObjectMeta\""];

@@ -1,4 +1,4 @@
-//! What came of an import: the scenario, what was taken and guessed and lost, and a line for each kind of object.
+//! The result of an import: the scenario, counts of read, assumed and unsupported values, and a summary by kind.
 
 use std::collections::BTreeMap;
 
@@ -15,35 +15,35 @@ use super::read::{Files, Skipped};
 use super::sheet::{Origin, Table};
 use super::workload::Workload;
 
-/// How many values are from where.
+/// The number of values in an imported scenario, by origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Counts {
-    /// Values that stand in a file.
+    /// Values that were read from the input.
     pub taken: usize,
-    /// Values that no file tells.
+    /// Values that were assumed because the input does not specify them.
     pub guessed: usize,
-    /// Fields that no key can say.
+    /// Fields of the input that are not simulated.
     pub lost: usize,
 }
 
-/// A scenario made from files.
+/// The result of an import: the scenario, with warnings and statistics.
 #[derive(Clone, Debug)]
 pub struct Imported {
     /// The scenario, as TOML with comments.
     pub scenario: String,
-    /// What was doubtful or left out.
+    /// Warnings about suspicious or skipped input.
     pub messages: Vec<Message>,
-    /// How many values are from where.
+    /// The number of read, assumed and unsupported values.
     pub counts: Counts,
-    /// Apps in it.
+    /// The number of workloads in the scenario.
     pub apps: usize,
-    /// Machines of its pools.
+    /// The number of worker and control-plane nodes that were found in or estimated from the input.
     pub machines: u32,
-    /// Objects that were read.
+    /// The number of Kubernetes objects that were read.
     pub objects: usize,
-    /// The object behind each app that a patch can change.
+    /// The Kubernetes object of each workload that a patch can change.
     pub workloads: Vec<Workload>,
-    /// Where the object of each app stands: its name, and `FILE:LINE`.
+    /// Each workload's name in the scenario, with the `FILE:LINE` of its object.
     pub places: Vec<(String, String)>,
     kinds: Vec<(String, usize, Kind)>,
     pub(super) tables: Vec<Table>,
@@ -100,7 +100,7 @@ impl Imported {
         self.messages.iter().filter(|message| gaps::topic_of(message).is_none())
     }
 
-    /// The counts of objects, workloads, nodes, values and gaps, in one line.
+    /// Summarizes the counts of objects, workloads, nodes, values and gaps in one line.
     pub fn line(&self) -> String {
         let Counts { taken, guessed, lost } = self.counts;
         let many = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
@@ -125,7 +125,7 @@ impl Imported {
         )
     }
 
-    /// A line for each kind of object and each gap, followed by [`Imported::line`].
+    /// Returns a line for each kind of object and each gap, followed by [`Imported::line`].
     pub fn summary(&self) -> String {
         let widest = self.kinds.iter().map(|(word, ..)| word.len()).max().unwrap_or_default().min(40);
         let mut text = String::new();
@@ -144,7 +144,7 @@ impl Imported {
         text + &self.line()
     }
 
-    /// The same as data: the scenario, each value with where it is from, the kinds and what was said.
+    /// Returns the result as JSON: the scenario, each value with its origin, gaps, counts by kind and messages.
     pub fn json(&self) -> serde_json::Value {
         let mut values = Vec::new();
         let mut lost = Vec::new();

@@ -30,15 +30,15 @@ const MODULES: [&str; 6] = [
     "containerservice-managedcluster",
 ];
 
-/// Whether a file is a configuration or a state file, going by its name.
+/// Whether the file name is that of a Terraform or OpenTofu configuration or state file.
 pub(super) fn has_terraform_name(path: &Path) -> bool {
     let name = path.to_string_lossy();
     [".tf", ".tf.json", ".tofu", ".tofu.json", ".tfstate"].iter().any(|ending| name.ends_with(ending))
 }
 
-/// Whether a file is a configuration, a state file or the output of `terraform show -json`.
+/// Whether a file is a Terraform configuration, a state file or the output of `terraform show -json`.
 pub(super) fn is_terraform(name: &str, text: &str) -> bool {
-    /// The output starts with its format and program versions, which fit in this many characters; an estimate.
+    /// The JSON output has its `terraform_version` within this many characters; an estimate.
     const HEADER_CHARS: usize = 100;
     let header: String = text.chars().take(HEADER_CHARS).collect();
     has_terraform_name(Path::new(name)) || header.starts_with('{') && header.contains("\"terraform_version\"")
@@ -53,7 +53,7 @@ pub(super) fn warning(name: &str, text: &str) -> Option<Message> {
     Some(Message::warning(code::TERRAFORM, format!("{name}:{line}"), text).help(help))
 }
 
-/// A `data` block only looks a cluster up, and a submodule for IAM roles does not create one.
+/// Whether a line of Terraform declares a cluster or node pool. `data` blocks and IAM submodules do not count.
 fn describes_cluster(line: &str) -> bool {
     let line = line.trim_start();
     let mut strings = line.split('"').skip(1).step_by(2);

@@ -24,7 +24,7 @@ pub(super) fn has_template_name(name: &str) -> bool {
     })
 }
 
-/// The warning for a file that is a template going by its name.
+/// The warning for a file whose extension marks it as a template.
 pub(super) fn template_file(place: &str) -> Message {
     let help = "pass the rendered manifests instead of this file, or read the live cluster with --context";
     warning(place, "the file is an unrendered template of Kubernetes objects", help)
@@ -82,7 +82,7 @@ pub(super) fn gitops_resource(document: &Node, place: &str) -> Option<Message> {
             "Argo CD Application",
             "render the objects with `argocd app manifests NAME`, or read the live cluster with --context",
         ),
-        // An exported one comes from a cluster that has already deployed its objects, or never will.
+        // A resource with a `uid` was exported from a cluster that has already deployed its objects, or never will.
         (group, kind) if is_installer(group, kind) && document.child("metadata")?.child("uid").is_none() => {
             (kind, "add the rendered objects in its place, or read the live cluster with --context")
         }

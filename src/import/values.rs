@@ -19,14 +19,14 @@ use crate::config::quantity::span;
 enum Expected {
     /// An integer from 0 to `i32::MAX`.
     Count,
-    /// Any integer.
+    /// Any integer, including a negative one.
     Integer,
     /// A count, or a percentage up to the given maximum.
     CountOrPercent(u32),
     Duration,
     Cpu,
     Memory,
-    /// The quantity of another resource.
+    /// A quantity of a resource other than CPU and memory.
     Quantity,
     /// A mapping from resource names to quantities.
     Quantities,

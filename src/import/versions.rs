@@ -1,11 +1,11 @@
-//! Versions as components write them: `v1.30.5-gke.123`, `v1.33.1+k3s1`, `1.22`.
+//! Parses versions such as `v1.30.5-gke.123`, `v1.33.1+k3s1` and `1.22`.
 
 use crate::base::Version;
 
-/// The newest minor that manifests without a cluster are taken to run on. Source: kubernetes releases, 2026.
+/// The newest known Kubernetes minor version, used when the input has no version. Source: kubernetes releases, 2026.
 pub(super) const NEWEST: Version = Version::new(1, 36, 0);
 
-/// A version, and whether its patch was given.
+/// Parses a version, ignoring any suffix. Also returns whether the text has a patch number.
 pub(super) fn version(text: &str) -> Option<(Version, bool)> {
     let plain = text.trim().trim_start_matches('v');
     let end = plain.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(plain.len());
@@ -18,14 +18,14 @@ pub(super) fn version(text: &str) -> Option<(Version, bool)> {
     }
 }
 
-/// The version of an image's tag: `registry.k8s.io/kube-apiserver:v1.31.2@sha256:...`.
+/// Parses the version in the tag of an image such as `registry.k8s.io/kube-apiserver:v1.31.2@sha256:...`.
 pub(super) fn of_image(image: &str) -> Option<Version> {
     let name = image.split('@').next().unwrap_or_default();
     let tag = name.rsplit_once(':').map(|(_, tag)| tag).filter(|tag| !tag.contains('/'))?;
     version(tag).filter(|(_, whole)| *whole).map(|(version, _)| version)
 }
 
-/// The first patch of the next minor.
+/// Returns the `.0` release of the next minor version.
 pub(super) const fn next_minor(version: Version) -> Version {
     Version::new(version.major, version.minor + 1, 0)
 }

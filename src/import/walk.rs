@@ -1,4 +1,4 @@
-//! What a folder holds, found before any file of it is opened: a folder that leads too far is refused at once.
+//! Lists a directory tree before any file is opened, so that one that is too large or too deep is rejected early.
 
 use std::fs;
 use std::io;
@@ -9,20 +9,20 @@ use super::pattern::Pattern;
 use super::terraform::has_terraform_name;
 use super::unrendered::has_template_name;
 
-/// Most files and folders that are looked at below one folder. A repository of a large company has some ten thousand; a
-/// home folder or a whole disk has more.
+/// The maximum number of files and subdirectories below one directory. A large company's repository has tens of
+/// thousands; a home directory or a whole disk has more.
 pub const MAX_ENTRIES: usize = 100_000;
-/// Most folders inside one another.
+/// The maximum nesting depth of directories.
 pub const MAX_LEVELS: usize = 32;
 
-/// What is to be told of a folder's contents, in the order of names.
+/// A file to read or a problem to report, found while listing a directory.
 #[derive(Debug)]
 pub(super) enum Entry {
     /// A regular file whose name says YAML, JSON, a template of either, or Terraform, with its size.
     File(PathBuf, u64),
-    /// The folder of a chart, whose files are templates.
+    /// The directory of a Helm chart, whose files are templates.
     Chart(PathBuf),
-    /// A link to another folder. It may lead anywhere, back to where it stands, too.
+    /// A symbolic link to a directory. It is not followed, because it may form a cycle.
     Link(PathBuf),
     /// A path whose metadata cannot be read, usually a dangling symbolic link.
     Unreachable {
@@ -31,16 +31,16 @@ pub(super) enum Entry {
         /// Whether the path has the name of a YAML or JSON file.
         is_manifest: bool,
     },
-    /// A folder that cannot be read.
+    /// A directory that cannot be read.
     Closed(PathBuf, io::Error),
 }
 
-/// Why a walk ended early.
+/// The limit that a directory tree exceeds.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum TooFar {
-    /// More than [`MAX_ENTRIES`].
+    /// The tree has more than [`MAX_ENTRIES`] entries.
     Wide,
-    /// More than [`MAX_LEVELS`].
+    /// This directory is nested more than [`MAX_LEVELS`] deep.
     Deep(PathBuf),
 }
 
@@ -54,12 +54,13 @@ pub(super) fn walk(folder: &Path, exclude: &[Pattern]) -> Result<Vec<Entry>, Too
 struct Walk<'p> {
     exclude: &'p [Pattern],
     found: Vec<Entry>,
-    /// How many may still be looked at.
+    /// How many more directory entries may be listed.
     left: usize,
 }
 
 impl Walk<'_> {
-    /// A directory is matched with a trailing slash, so `*/docs/*` excludes it without listing its contents.
+    /// Whether the path matches an exclude pattern. A directory gets a trailing slash, so `*/docs/*` excludes it
+    /// without listing its contents.
     fn is_excluded(&self, path: &Path) -> bool {
         let name = || format!("{}{}", path.display(), if path.is_dir() { "/" } else { "" });
         self.exclude.iter().any(|pattern| pattern.fits(&name()))
@@ -94,7 +95,7 @@ impl Walk<'_> {
             return Ok(());
         }
         for path in inside.into_iter().filter(|path| !is_hidden(path)) {
-            // Of what a link leads to: a mounted ConfigMap has its files behind links.
+            // Follow symbolic links here: the files of a mounted ConfigMap are links.
             let metadata = match fs::metadata(&path) {
                 Ok(metadata) => metadata,
                 Err(error) => {

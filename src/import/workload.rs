@@ -1,21 +1,21 @@
-//! The public record of the object behind each workload of a scenario.
+//! Describes the Kubernetes object that each workload of a scenario was imported from.
 
 use super::apps::services::Service;
 use super::apps::termination::servers;
 use super::apps::{App, Shape, hooks};
 
-/// The object behind a workload.
+/// The Kubernetes object that a workload was imported from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Workload {
     /// The workload's name in the scenario.
     pub app: String,
-    /// `apiVersion`.
+    /// The object's `apiVersion`.
     pub api: String,
-    /// `kind`.
+    /// The object's `kind`.
     pub kind: String,
     /// `metadata.namespace`, or `default` if the manifest has none.
     pub namespace: String,
-    /// `metadata.name`.
+    /// The object's `metadata.name`.
     pub name: String,
     /// The name of the first container that serves the workload's Services.
     pub container: String,
@@ -29,7 +29,7 @@ pub struct Workload {
     pub budget: Option<(String, String)>,
 }
 
-/// The records of the workloads whose pod template is in the input and can be changed.
+/// Describes each Deployment, StatefulSet and DaemonSet whose pod template is in the input.
 pub(super) fn records(apps: &[App<'_>], services: &[Service<'_>]) -> Vec<Workload> {
     let mut ports: Vec<Vec<&str>> = vec![Vec::new(); apps.len()];
     for service in services {

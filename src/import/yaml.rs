@@ -1,5 +1,5 @@
-//! YAML, and JSON as the part of YAML that it is, to trees: anchors copied, merge keys filled in, and what no import
-//! reads left out while reading, because a dump of a large cluster is mostly that.
+//! Parses YAML into trees, with aliases and merge keys expanded. Fields that the import never reads are dropped during
+//! parsing, because they make up most of a large cluster's dump.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,9 +8,9 @@ use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, S
 
 use super::node::{Node, Value};
 
-/// Deepest nesting that is read: three times that of the deepest real file.
+/// The maximum nesting depth of a document: three times that of the deepest real file.
 pub const MAX_DEPTH: usize = 100;
-/// Most values that aliases of one file may copy: a real file copies a few hundred.
+/// The maximum number of values that the YAML aliases of one file may copy. A real file copies a few hundred.
 pub const MAX_COPIED: usize = 1_000_000;
 /// Bytes of memory that aliases may copy for each byte of text (estimate). A ratio also bounds the total over many
 /// small files.
@@ -22,37 +22,37 @@ const MAX_COPIED_BYTES: usize = 128 << 20;
 /// Bytes that may be parsed again to skip comments that have no space before them: a few seconds of work (estimate).
 const MAX_REPARSED_BYTES: usize = 128 << 20;
 
-/// Most values of one list or table, objects in a list aside: a real one has some hundreds.
+/// The maximum number of entries in one list or mapping, not counting objects in a list. Real ones have a few hundred.
 pub const MAX_WIDTH: usize = 100_000;
 
-/// Most documents, one after another: a cluster of 5,000 nodes has 150,000 pods.
+/// The maximum number of documents in the input. A cluster of 5,000 nodes can have 150,000 pods.
 pub const MAX_DOCUMENTS: usize = 500_000;
 
-/// Keys whose tables hold nothing that an upgrade turns on: bookkeeping of the API server, and the contents of
-/// ConfigMaps, Secrets and definitions of custom resources.
+/// Keys whose large values do not affect an upgrade and are dropped: field ownership, binary and secret data, CRD
+/// schemas, and a Node's images and attached volumes.
 const SKIPPED: [&str; 6] =
     ["managedFields", "binaryData", "stringData", "openAPIV3Schema", "images", "volumesAttached"];
 
-/// Longest text that is kept, in bytes: a script in a hook is shorter, a dashboard is not.
+/// The longest scalar that is kept, in bytes. It fits a preStop script, but not an embedded dashboard.
 const KEPT_TEXT: usize = 4096;
 
-/// Why a document could not be read.
+/// Why a YAML or JSON document could not be parsed. `at` is a byte offset.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Fault {
-    /// It is no YAML: what is wrong at this byte.
+    /// The text is not valid YAML.
     Syntax { message: String, at: usize },
-    /// It has `{{ }}` where values stand: a template that nobody has rendered.
+    /// A mapping or list is used as a key, which is how the parser sees an unrendered `{{ }}` template action.
     Template { at: usize },
-    /// Its aliases exceed the [`CopyBudget`].
+    /// YAML aliases exceed the [`CopyBudget`].
     Copies { at: usize },
-    /// One of its lists or tables has more than [`MAX_WIDTH`] values.
+    /// A list or mapping has more than [`MAX_WIDTH`] entries.
     Width { at: usize },
-    /// It has more than [`MAX_DOCUMENTS`].
+    /// The text has more than [`MAX_DOCUMENTS`] documents.
     Documents { at: usize },
 }
 
 impl Fault {
-    /// The byte offset of the fault in the parsed text.
+    /// The byte offset of the error in the parsed text.
     pub(super) const fn offset(&self) -> usize {
         let (Fault::Syntax { at, .. }
         | Fault::Template { at }
@@ -129,7 +129,7 @@ fn limits() -> Options {
     options! { emit_comments: false, flow_nesting_limit: MAX_DEPTH, block_nesting_limit: MAX_DEPTH }
 }
 
-/// Trees out of what a parser meets, one thing after another.
+/// Builds document trees from a stream of parser events.
 pub(super) struct Builder<'t> {
     first_line: u32,
     twice: &'t mut Vec<DuplicateKey>,
@@ -137,21 +137,21 @@ pub(super) struct Builder<'t> {
     done: Vec<Node>,
     anchors: BTreeMap<usize, Node>,
     budget: CopyBudget,
-    /// Collections open within one that is left out.
+    /// The nesting depth inside a collection that is being skipped, or 0 outside one.
     skipping: usize,
 }
 
-/// A list or map that has not ended.
+/// A list or mapping whose end has not been parsed yet.
 struct Open {
     line: u32,
     anchor: usize,
-    /// `None` in a list.
+    /// The key state of a mapping. `None` for a list.
     key: Option<Key>,
     items: Vec<Node>,
     entries: Vec<(Box<str>, Node)>,
 }
 
-/// What a map waits for.
+/// Whether an open mapping expects a key next, or the value for a given key.
 enum Key {
     Next,
     Given(Box<str>),
@@ -183,13 +183,13 @@ impl<'t> Builder<'t> {
             Event::MappingStart { anchor_id, .. } => self.begin(true, (line, *anchor_id), at),
             Event::SequenceEnd { .. } | Event::MappingEnd { .. } => self.end(at),
             Event::Alias { anchor_id, .. } if self.skipping == 0 => {
-                // What was left out has no copy, and stays left out.
+                // An anchor inside a skipped collection was not recorded, so its alias becomes an empty mapping.
                 let value = match self.anchors.get(anchor_id) {
                     Some(node) => self.budget.copy(node).ok_or(Fault::Copies { at })?.value,
                     None => Value::Map(Vec::new()),
                 };
                 match value {
-                    // Through `scalar`, because an alias can also be a key.
+                    // Call `scalar`, because an alias can also be a mapping key.
                     Value::Scalar { text, quoted } => return self.scalar(&text, quoted, (line, 0), at),
                     Value::List(_) | Value::Map(_) => self.place(Node { line, value }),
                 }
@@ -199,22 +199,22 @@ impl<'t> Builder<'t> {
         }
     }
 
-    /// What is complete.
+    /// Returns the completed documents.
     pub(super) fn done(self) -> Vec<Node> {
         self.done
     }
 
-    /// How many lists and maps are open.
+    /// Returns the number of open lists and mappings.
     pub(super) fn depth(&self) -> usize {
         self.open.len() + self.skipping
     }
 
-    /// Whether what comes now is left out.
+    /// Whether the parser is inside a collection that is being dropped.
     pub(super) fn is_skipping(&self) -> bool {
         self.skipping > 0
     }
 
-    /// A text, a number or a word: a key or a value.
+    /// Adds a scalar, as a mapping key or as a value.
     pub(super) fn scalar(
         &mut self,
         text: &str,
@@ -242,14 +242,14 @@ impl<'t> Builder<'t> {
         Ok(())
     }
 
-    /// A list or a map begins.
+    /// Opens a list or a mapping.
     pub(super) fn begin(&mut self, is_map: bool, (line, anchor): (u32, usize), at: usize) -> Result<(), Fault> {
         if self.skipping > 0 {
             self.skipping += 1;
             return Ok(());
         }
         match self.open.last().and_then(|open| open.key.as_ref()) {
-            // A table as a key: nobody writes that, and `{{ .Values.x }}` is one.
+            // Manifests never use a collection as a key, but `{{ .Values.x }}` parses as one.
             Some(Key::Next) => return Err(Fault::Template { at }),
             Some(Key::Given(name)) if SKIPPED.contains(&&**name) => {
                 self.skipping = 1;
@@ -262,7 +262,7 @@ impl<'t> Builder<'t> {
         Ok(())
     }
 
-    /// The innermost of them ends.
+    /// Closes the innermost open list or mapping.
     pub(super) fn end(&mut self, at: usize) -> Result<(), Fault> {
         if self.skipping > 0 {
             self.skipping -= 1;
@@ -283,7 +283,7 @@ impl<'t> Builder<'t> {
         Ok(())
     }
 
-    /// Puts a value where it belongs.
+    /// Appends a value to the innermost open collection, or to the completed documents if none is open.
     fn place(&mut self, node: Node) {
         match self.open.last_mut() {
             None => self.done.push(node),
@@ -296,7 +296,7 @@ impl<'t> Builder<'t> {
         }
     }
 
-    /// Keeps a value for aliases.
+    /// Stores a copy of the value for later aliases, if it has an anchor.
     fn keep(&mut self, anchor: usize, node: &Node, at: usize) -> Result<(), Fault> {
         if anchor > 0 {
             let copied = self.budget.copy(node).ok_or(Fault::Copies { at })?;
@@ -305,12 +305,12 @@ impl<'t> Builder<'t> {
         Ok(())
     }
 
-    /// Merge keys filled in, and of keys that stand twice the later.
+    /// Expands merge keys (`<<`) and removes duplicate keys. The last value of a duplicate key is used.
     fn map(&mut self, entries: Vec<(Box<str>, Node)>) -> Vec<(Box<str>, Node)> {
         let mut kept: Vec<(Box<str>, Node)> = Vec::with_capacity(entries.len());
         let mut places: BTreeMap<Box<str>, usize> = BTreeMap::new();
         let mut merged: Vec<(Box<str>, Node)> = Vec::new();
-        // Few keys are compared one by one; a table of thousands has an index.
+        // Search a small mapping linearly, and index a large one.
         let indexed = entries.len() > 16;
         for (key, node) in entries {
             if &*key == "<<" {
@@ -354,7 +354,7 @@ fn is_implicit(style: ScalarStyle) -> bool {
     matches!(style, ScalarStyle::Plain { implicit: true, .. })
 }
 
-/// How much anchors and aliases may still copy.
+/// How many values and bytes YAML anchors and aliases may still copy.
 struct CopyBudget {
     values: usize,
     bytes: usize,

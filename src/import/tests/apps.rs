@@ -1,8 +1,8 @@
-//! Workloads, their pods and what stands around them.
+//! Tests of how workloads, their pods and related objects are imported.
 
 use super::*;
 
-/// What `[app.web]` says of one thing in a pod.
+/// Imports a Deployment with these pod spec fields, and returns the value of `key` in `[app.web]`.
 fn of_pod(pod: &str, key: &str) -> Option<String> {
     value(&imported(&deployment(pod, "")), "[app.web]", key)
 }
@@ -33,7 +33,7 @@ fn requests_are_summed_and_the_largest_init_container_counts_alone() {
         one("50m", "1Gi")
     );
     assert_eq!((of_pod(&pod, "cpu"), of_pod(&pod, "memory")), (text("300"), text("1024")));
-    // A limit without a request is the request; nothing at all is nothing.
+    // A missing request defaults to the limit, or to 0 without one.
     assert_eq!(of_pod("containers: [{name: a, resources: {limits: {cpu: 1}}}]", "cpu"), text("1000"));
     assert_eq!(of_pod("", "cpu"), text("0"));
     let range = "---\napiVersion: v1\nkind: LimitRange\nmetadata: {name: x}\nspec: {limits: [{type: Container, defaultRequest: {cpu: 50m}}]}\n";
@@ -86,7 +86,7 @@ fn the_proxy_of_a_mesh_stands_beside_its_app() {
     assert_eq!(beside(&marked("sidecar.istio.io/inject: 'true'")), text("{ pre_stop = \"5s\" }"));
     let waits = "linkerd.io/inject: enabled, config.alpha.linkerd.io/proxy-wait-before-exit-seconds: '20'";
     assert_eq!(beside(&marked(waits)), text("{ pre_stop = \"20s\" }"));
-    // The namespace asks for all, and a pod's own word goes before its.
+    // The namespace label enables injection for all pods, and a pod's annotation overrides it.
     let space = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: default, labels: {istio-injection: enabled}}\n";
     assert_eq!(beside(&(marked("") + space)), text("{ pre_stop = \"5s\" }"));
     assert_eq!(beside(&(marked("sidecar.istio.io/inject: 'false'") + space)), None);
@@ -199,7 +199,7 @@ fn autoscalers_old_and_new_set_their_target_and_the_replicas() {
         assert_eq!(value(&found, "[app.web]", "hpa"), Some("{ min = 2, max = 9, target_cpu = 0.70 }".to_owned()));
         assert_eq!(value(&found, "[app.web]", "replicas"), Some("2".to_owned()));
     }
-    // Pods that ask for no CPU cannot be scaled by it.
+    // Pods without CPU requests cannot be scaled on CPU utilization.
     assert!(loses(&imported(&(deployment("", "") + &hpa("v2", new))), "HorizontalPodAutoscaler"));
 }
 
@@ -238,7 +238,7 @@ fn live_pods_without_a_workload_are_apps_of_their_owner_or_bare() {
     assert_eq!(value(&found, "[app.okewls]", "kind"), text("\"StatefulSet\""));
     assert_eq!(value(&found, "[app.alone]", "kind"), text("\"Pod\""));
     assert_eq!(value(&found, "[app.over]", "replicas"), None);
-    // Those that a workload in the files selects are that workload's.
+    // A pod that an imported workload selects belongs to that workload.
     let found = imported(&(deployment("", "") + &pod("web", "", "")));
     assert_eq!(found.apps, 1);
 }
@@ -257,7 +257,7 @@ fn what_no_key_can_say_is_noted_where_it_stands() {
     }
     let headless = imported(&(deployment("", "") + &service(", clusterIP: None")));
     assert!(loses(&headless, "clusterIP"));
-    // What is as it is by default is no loss.
+    // Fields with their default values are not reported.
     let usual = imported(
         &(deployment("schedulerName: default-scheduler", "")
             + &service(", internalTrafficPolicy: Cluster, sessionAffinity: None")),

@@ -1,4 +1,4 @@
-//! Nodes, definitions of clusters, versions and strategies.
+//! Tests of how Nodes, cluster definitions, versions and upgrade strategies are imported.
 
 use super::*;
 

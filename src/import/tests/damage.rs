@@ -1,4 +1,4 @@
-//! Damaged, ambiguous and unrendered input.
+//! Tests of damaged, ambiguous and unrendered input.
 
 use std::path::Path;
 
@@ -122,7 +122,7 @@ fn every_truncation_before_the_last_value_is_refused() {
     for (text, last_value) in
         [(PDB, PDB.rfind("web")), (&workload, workload.find("nginx")), (service, service.find("80"))]
     {
-        // This one prefix is a valid PodDisruptionBudget, which selects no pods.
+        // Skip the one prefix that is a valid PodDisruptionBudget, which has no selector.
         let lengths = 1..=last_value.expect("the value is in the text");
         for length in lengths.filter(|length| !text[..*length].ends_with("maxUnavailable: 0\n")) {
             assert!(error_for(&text[..length]).starts_with("x.yaml:"), "{}", &text[..length]);

@@ -1,4 +1,4 @@
-//! Which workloads get clients, and which load balancer or proxy their requests pass.
+//! Tests of which workloads get clients, and which load balancer or proxy their requests pass through.
 
 use super::*;
 
@@ -6,7 +6,7 @@ const INTERNAL: &str = "{ from = \"pool:clients\", rps = 10 }";
 const EXTERNAL: &str = "{ from = \"outside\", rps = 10 }";
 const AWS: &str = "service.beta.kubernetes.io/aws-load-balancer";
 
-/// Another Deployment, with one container of this image.
+/// Returns the manifest of a Deployment `name` with one container of this image.
 fn other(name: &str, image: &str) -> String {
     let text = deployment(&format!("containers: [{{name: main, image: '{image}'}}]"), "");
     text.replace("web", name)

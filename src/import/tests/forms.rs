@@ -1,4 +1,4 @@
-//! The forms that files come in, and what is no manifest.
+//! Tests of input formats and encodings, and of files that are not manifests.
 
 use super::*;
 

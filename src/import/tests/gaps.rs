@@ -1,4 +1,4 @@
-//! What becomes a gap, what is only listed, and what is not reported.
+//! Tests of which unsupported input becomes a gap, which is only listed, and which is not reported.
 
 use super::{
     Files, Imported, Options, Wanted, deployment, import, imported, imported_with, loses, service, value, workload,

@@ -1,4 +1,4 @@
-//! Input that looks healthy unless the import notices one detail.
+//! Tests of manifests that look healthy unless the import notices one risky detail.
 
 use super::{Files, Options, deployment, import, imported, object, of_web, service, value};
 

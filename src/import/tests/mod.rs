@@ -1,4 +1,4 @@
-//! One small manifest for each rule, and what a scenario says of it.
+//! Import tests and their shared helpers. Each test imports a small manifest and checks the resulting scenario.
 
 mod apps;
 mod cluster;
@@ -14,7 +14,7 @@ mod users;
 
 use super::{Files, Imported, Options, Wanted, import};
 
-/// What comes of a text.
+/// Imports a YAML text with the default options, and panics on an error.
 fn imported(text: &str) -> Imported {
     imported_with(text, &Options::default())
 }
@@ -24,13 +24,13 @@ fn imported_with(text: &str, options: &Options) -> Imported {
     import(&files, options).unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
-/// The value of a key in the table that begins with this header; several tables of one header count as one.
+/// Returns the first value of `key` in the tables with this header.
 fn value(found: &Imported, header: &str, key: &str) -> Option<String> {
     let rows = found.tables.iter().filter(|table| table.header == header).flat_map(|table| &table.rows);
     rows.into_iter().find(|row| row.key == key).map(|row| row.value.clone())
 }
 
-/// The value of a key of `[app.web]`, or `unset`.
+/// Imports `text` and returns the value of a key of `[app.web]`, or `unset`.
 fn of_web(text: &str, key: &str) -> String {
     value(&imported(text), "[app.web]", key).unwrap_or_else(|| "unset".to_owned())
 }
@@ -46,12 +46,12 @@ fn is_assumed(found: &Imported, key: &str) -> bool {
     rows.any(|row| row.key == key && matches!(row.origin, super::sheet::Origin::Guessed(_)))
 }
 
-/// Whether a field was noted as lost.
+/// Whether a field is listed as not simulated.
 fn loses(found: &Imported, field: &str) -> bool {
     found.tables.iter().flat_map(|table| &table.lost).any(|lost| lost.field.contains(field))
 }
 
-/// A Deployment `web` with this in its pod, and further lines of its spec.
+/// Returns the manifest of a Deployment `web` with these pod spec fields and these extra lines in its `spec`.
 fn deployment(pod: &str, spec: &str) -> String {
     workload("Deployment", pod, spec)
 }
@@ -65,7 +65,7 @@ fn workload(kind: &str, pod: &str, spec: &str) -> String {
     )
 }
 
-/// A Service in front of `web`, with these lines in its spec.
+/// Returns the manifest of a Service that selects `web`, with these extra fields in its `spec`.
 fn service(spec: &str) -> String {
     format!("---\napiVersion: v1\nkind: Service\nmetadata: {{name: web}}\nspec: {{selector: {{app: web}}{spec}}}\n")
 }

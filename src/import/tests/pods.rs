@@ -1,4 +1,4 @@
-//! Hooks, start-up times, requests, volumes and PodDisruptionBudgets of a workload.
+//! Tests of how preStop hooks, start-up times, requests, volumes and PodDisruptionBudgets are imported.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The role that the evidence in a manifest gives a workload.
+//! Tests of how a workload's `role` is inferred from its manifest.
 
 use super::{deployment, imported, object, of_web, service, value, workload};
 

@@ -1,4 +1,4 @@
-//! Where users come in, and who calls whom.
+//! Tests of how clients reach workloads, and of calls between workloads.
 
 use super::*;
 
