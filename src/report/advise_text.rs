@@ -1,4 +1,4 @@
-//! Advice for a terminal: the verdict with the changes, the changes by workload, and what remains.
+//! Terminal report of `advise`: the verdict with the changes, the changes by workload, and the remaining problems.
 
 use super::figures::{about, count, counted, length};
 use super::finding_list::{self, Listing};
@@ -14,12 +14,12 @@ use crate::sim::outcome::{LIMIT, Verdict};
 const NAMED_MAX: usize = 8;
 const LISTING: Listing = Listing { counts_requests: false, is_complete: false };
 
-/// The page at 80 columns.
+/// Renders the advice for a terminal that is 80 columns wide.
 pub fn render(advice: &Advice, style: &Style) -> String {
     render_within(advice, style, COLUMNS)
 }
 
-/// [`render`] for a window that is `columns` wide.
+/// [`render`] for a terminal that is `columns` wide.
 pub fn render_within(advice: &Advice, style: &Style, columns: usize) -> String {
     let mut page = Page::within(window(columns), style.color);
     verdict(&mut page, advice);
@@ -129,7 +129,7 @@ fn key(change: &Needed) -> &str {
     within.unwrap_or(&change.path)
 }
 
-/// The effect and the cost of each kind of change, once.
+/// Prints the effect and the cost of each changed scenario key, once per key.
 fn settings(page: &mut Page, changes: &[Needed]) {
     if !changes.is_empty() {
         page.heading("EFFECT", "what each scenario key does and costs");
@@ -143,7 +143,7 @@ fn settings(page: &mut Page, changes: &[Needed]) {
     }
 }
 
-/// The advice for one seed in short, one line each: what to change and with what result, and what remains.
+/// Summarizes the advice for one seed: a line for each problem and its fix, then the result with the changes applied.
 pub fn next(advice: &Advice) -> Vec<String> {
     /// The most problems that get a line.
     const LINES_MAX: usize = 3;

@@ -1,16 +1,18 @@
-//! The upgrade as one line a unit: label, start, length, and a bar whose letters are the phases.
+//! Text timeline of an upgrade. Each node or node group gets one line: label, start time, duration and a bar of phase
+//! letters.
 
 use super::figures::{clock, length};
 use super::overlap::uncovered;
 use super::safe::padded;
 use crate::sim::outcome::Step;
 
-/// Columns of a line beside its bar.
+/// Columns that a line needs for everything except its bar.
 const BESIDE: usize = 38;
-/// Columns of the label.
+/// Width of the node or group name, in columns.
 pub(super) const LABEL: usize = 14;
 
-/// The phases with their letters, in the order a unit goes through them. The names are those of `StepPhase`.
+/// The letter for each upgrade phase, in the order in which a node goes through them. The names are those of
+/// `StepPhase`.
 pub(super) const LETTERS: [(&str, char); 12] = [
     ("premarked", 'p'),
     ("surge-wait", 'w'),
@@ -41,33 +43,33 @@ pub(super) fn explained(phase: &str) -> String {
     format!("{phase} ({meaning})")
 }
 
-/// Columns of the bars on a page of so many.
+/// The columns available for a bar on a page that is `columns` wide.
 pub(super) const fn room(columns: usize) -> usize {
     columns.saturating_sub(BESIDE)
 }
 
-/// One unit with its phases.
+/// The upgrade phases of one node or node group.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct UnitBar<'a> {
-    /// Its label.
+    /// The name of the node or group.
     pub(super) unit: &'a str,
-    /// Its phases as (name, start, end) in seconds; a phase that never ended goes to the end of the run.
+    /// Phases as (name, start, end) in seconds. An unfinished phase lasts until the end of the run.
     pub(super) phases: Vec<(&'a str, f64, f64)>,
-    /// Whether it was still in a phase at the end.
+    /// Whether a phase was still in progress when the run ended.
     pub(super) open: bool,
 }
 
 impl UnitBar<'_> {
-    /// Start of its first phase, seconds.
+    /// Start of the first phase, in seconds.
     pub(super) fn start(&self) -> f64 {
         self.phases.iter().map(|&(_, start, _)| start).fold(f64::INFINITY, f64::min)
     }
-    /// End of its last phase, seconds.
+    /// End of the last phase, in seconds.
     pub(super) fn end(&self) -> f64 {
         self.phases.iter().map(|&(_, _, end)| end).fold(0.0, f64::max)
     }
 
-    /// The line: label, start, length, and a bar of so many columns over the time from `from` to `to`.
+    /// Formats the label, start time, duration, and a bar of `columns` cells that spans the time from `from` to `to`.
     pub(super) fn line(&self, (from, to): (f64, f64), columns: usize) -> String {
         format!(
             "  {} {:>7} {:>11}  {}",
@@ -78,8 +80,8 @@ impl UnitBar<'_> {
         )
     }
 
-    /// The bar: each cell shows the phase that takes most of its time; a phase of any length shows in at least one
-    /// cell unless a longer one has it.
+    /// Draws the bar. Each cell shows the phase that takes most of its time, so a very short phase is visible unless a
+    /// longer one shares its cell.
     fn bar(&self, (from, to): (f64, f64), columns: usize) -> String {
         let step = ((to - from) / columns as f64).max(1e-9);
         let mut bar: String = (0..columns).map(|cell| self.cell(from + step * cell as f64, step)).collect();
@@ -92,7 +94,7 @@ impl UnitBar<'_> {
         let mut best = ('·', 0.0);
         for &(phase, from, to) in &self.phases {
             let shared = to.min(start + step) - from.max(start);
-            // An instant counts where it falls.
+            // A zero-length phase gets a tiny weight in the cell that contains it.
             let instant = from == to && (start..start + step).contains(&from);
             let shared = if instant { step * 1e-6 } else { shared };
             if shared > best.1 {
@@ -103,12 +105,12 @@ impl UnitBar<'_> {
     }
 }
 
-/// The letter of a phase; `?` for one this version does not know.
+/// The letter for a phase name, or `?` for an unknown phase.
 pub(super) fn letter(phase: &str) -> char {
     LETTERS.iter().find(|(name, _)| *name == phase).map_or('?', |&(_, letter)| letter)
 }
 
-/// The units in the order of their first phase.
+/// Groups the steps into one bar for each node or node group, in the order of their first step.
 pub(super) fn units(steps: &[Step], end: f64) -> Vec<UnitBar<'_>> {
     let mut index: std::collections::BTreeMap<&str, usize> = std::collections::BTreeMap::new();
     let mut units: Vec<UnitBar<'_>> = Vec::new();
@@ -124,7 +126,7 @@ pub(super) fn units(steps: &[Step], end: f64) -> Vec<UnitBar<'_>> {
         let phases: Vec<_> = unit.phases.iter().map(|&(phase, from, to)| ((from, to), phase)).collect();
         unit.phases = uncovered(&phases).into_iter().map(|((from, to), phase)| (phase, from, to)).collect();
     }
-    // A gate that passed at once before a whole pool is no line worth.
+    // Omit bars of zero length, such as a node pool's health check that passed immediately.
     units.retain(|unit| unit.open || unit.end() > unit.start());
     units
 }

@@ -1,8 +1,7 @@
-//! A drawing as a list of marks in pixels, and its rendering by plotters as SVG or PNG from the same list.
+//! A drawing as a list of shapes in pixel coordinates, which plotters renders as SVG or PNG.
 //!
-//! Text is measured and, in the bitmap, drawn with DejaVu Sans from the program itself: no font of the system is
-//! looked for, so the same marks give the same bytes everywhere. The SVG names the generic family, for the reader's
-//! own sans-serif.
+//! Text is measured, and drawn in PNGs, with an embedded DejaVu Sans. No system font is used, so the output is
+//! byte-identical on every machine. The SVG names the generic sans-serif family.
 
 use std::sync::OnceLock;
 
@@ -14,23 +13,23 @@ use super::palette::{Ink, PAPER};
 use super::png;
 use super::safe::drawable;
 
-/// A drawing could not be made. With fonts inside the program and memory as the target this is a defect.
+/// Rendering failed. This indicates a bug, because the fonts are embedded and the output goes to memory.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("cannot draw the plot: {0}")]
 pub struct DrawError(String);
 
-/// Where a text stands against its point; vertically it is always centred.
+/// Horizontal alignment of text relative to its anchor point. Text is always centred vertically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
-    /// It begins there.
+    /// The text starts at the anchor.
     Start,
-    /// It is centred there.
+    /// The text is centred on the anchor.
     Middle,
-    /// It ends there.
+    /// The text ends at the anchor.
     End,
 }
 
-/// One text.
+/// A piece of text with its position and style.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Words {
     pub(super) x: i32,
@@ -43,7 +42,7 @@ pub(super) struct Words {
 }
 
 impl Words {
-    /// Left and right edge, pixels.
+    /// The left and right edge of the text, in pixels.
     #[cfg(test)]
     pub(super) fn edges(&self) -> (i32, i32) {
         let width = text_width(&self.text, self.size, self.bold);
@@ -55,7 +54,7 @@ impl Words {
     }
 }
 
-/// One thing drawn.
+/// A drawing primitive.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Mark {
     /// A filled rectangle.
@@ -66,59 +65,59 @@ pub(super) enum Mark {
     Path { points: Vec<(i32, i32)>, ink: Ink, width: u32 },
     /// Text.
     Text(Words),
-    /// A disc, or its rim only.
+    /// A filled or outlined circle.
     Dot { at: (i32, i32), radius: i32, ink: Ink, filled: bool },
 }
 
 /// A drawing under construction.
 #[derive(Clone, Debug)]
 pub(super) struct Canvas {
-    /// Width, pixels.
+    /// Width in pixels.
     pub(super) width: i32,
-    /// Height, pixels.
+    /// Height in pixels.
     pub(super) height: i32,
-    /// What is drawn, bottom first.
+    /// The shapes in painting order: later ones cover earlier ones.
     pub(super) marks: Vec<Mark>,
 }
 
 impl Canvas {
-    /// An empty page.
+    /// Creates an empty canvas.
     pub(super) const fn new(width: i32, height: i32) -> Canvas {
         Canvas { width, height, marks: Vec::new() }
     }
 
-    /// A filled rectangle; nothing if it is empty.
+    /// Draws a filled rectangle, unless its area is zero.
     pub(super) fn fill(&mut self, x: i32, y: i32, w: i32, h: i32, ink: Ink) {
         if w > 0 && h > 0 {
             self.marks.push(Mark::Fill { x, y, w, h, ink });
         }
     }
 
-    /// A line one pixel wide.
+    /// Draws a line that is one pixel wide.
     pub(super) fn line(&mut self, from: (i32, i32), to: (i32, i32), ink: Ink) {
         self.marks.push(Mark::Line { from, to, ink, width: 1 });
     }
 
-    /// Connected lines.
+    /// Draws a polyline.
     pub(super) fn path(&mut self, points: Vec<(i32, i32)>, ink: Ink, width: u32) {
         self.marks.push(Mark::Path { points, ink, width });
     }
 
-    /// A disc.
+    /// Draws a filled circle.
     pub(super) fn dot(&mut self, at: (i32, i32), radius: i32, ink: Ink) {
         self.marks.push(Mark::Dot { at, radius, ink, filled: true });
     }
 
-    /// The rim of a disc.
+    /// Draws the outline of a circle.
     pub(super) fn ring(&mut self, at: (i32, i32), radius: i32, ink: Ink) {
         self.marks.push(Mark::Dot { at, radius, ink, filled: false });
     }
 
-    /// A rectangle of diagonal lines `every` so many pixels, for what must be seen without colour.
+    /// Fills a rectangle with diagonal lines `every` pixels apart, so that it stands out without colour.
     pub(super) fn hatch(&mut self, x: i32, y: i32, w: i32, h: i32, every: i32, ink: Ink) {
         let mut start = x - h + (every - (x - h).rem_euclid(every)) % every;
         while start < x + w {
-            // The line from (start, y + h) up to (start + h, y), cut at both sides.
+            // The line from (start, y + h) to (start + h, y), clipped to the rectangle.
             let (from, to) = (start.max(x), (start + h).min(x + w));
             if from < to {
                 self.line((from, y + h - (from - start)), (to, y + h - (to - start)), ink);
@@ -127,12 +126,12 @@ impl Canvas {
         }
     }
 
-    /// Text, made safe for a picture.
+    /// Draws text, with control characters escaped.
     pub(super) fn text(&mut self, at: (i32, i32), text: &str, size: i32, ink: Ink, side: Side) {
         self.words(at, text, size, false, ink, side);
     }
 
-    /// Bold text, made safe for a picture.
+    /// Draws bold text, with control characters escaped.
     pub(super) fn bold(&mut self, at: (i32, i32), text: &str, size: i32, ink: Ink, side: Side) {
         self.words(at, text, size, true, ink, side);
     }
@@ -141,7 +140,7 @@ impl Canvas {
         self.marks.push(Mark::Text(Words { x, y, text: drawable(text), size, bold, ink, side }));
     }
 
-    /// The drawing as SVG.
+    /// Renders the drawing as SVG.
     pub(super) fn svg(&self) -> Result<String, DrawError> {
         let mut text = String::new();
         let backend = SVGBackend::with_string(&mut text, self.size());
@@ -149,9 +148,9 @@ impl Canvas {
         Ok(text)
     }
 
-    /// The drawing as PNG.
+    /// Renders the drawing as PNG.
     pub(super) fn png(&self) -> Result<Vec<u8>, DrawError> {
-        /// plotters sets text in bitmaps higher than in SVG, by this share of its size (measured with 0.3.7).
+        /// plotters places text higher in bitmaps than in SVG, by this fraction of the font size (measured with 0.3.7).
         const DROP: f64 = 0.12;
         let (width, height) = self.size();
         let mut pixels = vec![0; width as usize * height as usize * 3];
@@ -204,15 +203,15 @@ impl Canvas {
     }
 }
 
-/// Width of the text in pixels, as the bitmap draws it.
+/// Width of the text in pixels when it is rendered in a PNG.
 pub(super) fn text_width(text: &str, size: i32, bold: bool) -> i32 {
-    /// Width of a character in sizes, where no font answers.
+    /// Estimated character width as a fraction of the font size, for when the text cannot be measured.
     const GUESS: f64 = 0.55;
     let measured = fonts().ok().and_then(|()| font(size, bold).box_size(&drawable(text)).ok());
     measured.map_or_else(|| (f64::from(size) * GUESS * text.chars().count() as f64) as i32, |(width, _)| width as i32)
 }
 
-/// The text, cut to so many pixels; a cut shows as `…`.
+/// Truncates the text to `room` pixels, ending it with `…` if it was cut.
 pub(super) fn cut_to(text: &str, room: i32, size: i32, bold: bool) -> String {
     let text = drawable(text);
     if text_width(&text, size, bold) <= room {
@@ -233,7 +232,7 @@ fn font(size: i32, bold: bool) -> FontDesc<'static> {
     FontDesc::new(FontFamily::SansSerif, f64::from(size), style)
 }
 
-/// Registers the fonts once; plotters keeps them for the whole program.
+/// Registers the embedded fonts with plotters, once per process.
 fn fonts() -> Result<(), DrawError> {
     static DONE: OnceLock<bool> = OnceLock::new();
     let done = DONE.get_or_init(|| {

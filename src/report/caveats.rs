@@ -6,9 +6,9 @@ use crate::import::FACTS_FILE;
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::Verdict;
 
-/// The most problems from before the upgrade that are printed.
+/// The maximum number of pre-existing problems that are printed.
 const EXISTING_PROBLEMS_MAX: usize = 5;
-/// The most ids of gaps that are printed where the gaps do not decide the verdict.
+/// The maximum number of gap ids that are printed when the gaps do not affect the verdict.
 const GAP_IDS_MAX: usize = 5;
 
 /// The next step after a verdict that is undecided because of its caveats.

@@ -1,4 +1,4 @@
-//! How far a class has come, for a spreadsheet: a row for each folder.
+//! Students' lab progress as CSV, with one row for each lab folder.
 
 use super::class_text::word;
 use super::formats::table::{Cell, table as rows};
@@ -6,7 +6,7 @@ use crate::lab::{Progress, find};
 
 const HEAD: [&str; 6] = ["student", "lab", "title", "state", "hints", "folder"];
 
-/// All folders, in their order.
+/// Renders one row for each lab folder, in the given order.
 pub fn table(class: &[Progress]) -> String {
     let row = |one: &Progress| {
         [

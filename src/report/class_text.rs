@@ -1,4 +1,4 @@
-//! How far a class has come, for a terminal: a line for each lab, or for each student where they have several.
+//! Students' lab progress for a terminal: one line for each lab, or for each student if the labs are in subfolders.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use super::page::{Page, Tone};
 use super::safe::padded;
 use crate::lab::{CATALOG, Progress, State, find};
 
-/// Columns of a student's name.
+/// Width of a student's name, in columns.
 const NAME: usize = 16;
 
-/// All folders, in their order.
+/// Renders the progress in all lab folders.
 pub fn page(class: &[Progress], look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     match class {
@@ -39,7 +39,7 @@ fn by_student(class: &[Progress], page: &mut Page) {
     let numbers: String = (1..=CATALOG.len()).map(|number| format!("{number:>3}")).collect();
     page.toned(Tone::Head, &format!("{}{numbers}  passed", padded("student", NAME)), "");
     for (student, labs) in students {
-        // Who has begun a lab twice has come as far as the better one.
+        // If a student started a lab twice, the better result counts.
         let best = |number| labs.iter().filter(|one| one.lab == Some(number)).map(|one| one.state).min();
         let states: Vec<Option<State>> = (1..=CATALOG.len()).map(best).collect();
         let signs: String = states.iter().map(|state| format!("{:>3}", state.map_or(" ", sign))).collect();
@@ -53,7 +53,6 @@ fn by_student(class: &[Progress], page: &mut Page) {
     }
 }
 
-/// The state in a word.
 pub(super) fn word(state: State) -> &'static str {
     match state {
         State::Passed => "passed",

@@ -1,4 +1,4 @@
-//! The API's standing clients over time: which kinds of them it serves, and how many of each.
+//! Time series of the API server's long-lived clients, such as kubelets: how many of each kind exist and are connected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,32 +9,32 @@ use crate::world::ids::NodeId;
 use crate::world::messages::fact::Fact;
 use crate::world::tables::watch::ClientKind;
 
-/// How many clients there are, and how many of them are served.
+/// How many API clients of one kind exist, and how many of them an API server is serving.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Served {
-    /// Of these.
+    /// The total number of clients.
     pub(super) all: u32,
-    /// So many.
+    /// The number that an API server is serving.
     pub(super) served: u32,
 }
 
-/// Clients of one kind over time.
+/// The API clients of one kind over time.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Clients {
-    /// `kubelets`.
+    /// The name of the kind, such as `kubelets`.
     pub(super) name: &'static str,
-    /// How many there are and are served, from when on.
+    /// The client counts after each change.
     pub(super) steps: Steps<Served>,
 }
 
-/// Kinds as people group them.
+/// Display names of the kinds of API client, indexed by the constants below.
 const NAMES: [&str; 4] = ["kubelets", "kube-proxies", "controllers", "ingress"];
 const KUBELETS: usize = 0;
 const PROXIES: usize = 1;
 const CONTROLLERS: usize = 2;
 const INGRESS: usize = 3;
 
-/// A client: its kind, and its number in it.
+/// Identifies an API client by the index of its kind and a number that is unique within the kind.
 type Key = (usize, u64);
 
 fn key(client: ClientKind) -> Option<Key> {
@@ -54,7 +54,7 @@ fn host(client: ClientKind) -> Option<NodeId> {
     }
 }
 
-/// The clients that end with what this fact tells of.
+/// The API clients that stop existing with this trace event.
 fn ended(fact: &Fact, trace: &Trace) -> Vec<Key> {
     match *fact {
         Fact::MachineOff { node } => {
@@ -67,7 +67,7 @@ fn ended(fact: &Fact, trace: &Trace) -> Vec<Key> {
     }
 }
 
-/// Each kind of which there is one. Clients of a machine that is off are none.
+/// One time series for each kind of API client in the trace. Clients on a powered-off node are not counted.
 pub(super) fn over_time(trace: &Trace) -> Vec<Clients> {
     let mut known: BTreeMap<Key, bool> = BTreeMap::new();
     let mut off: BTreeSet<NodeId> = BTreeSet::new();
@@ -77,7 +77,7 @@ pub(super) fn over_time(trace: &Trace) -> Vec<Clients> {
         match record.fact {
             Fact::MachineOff { node } => _ = off.insert(node),
             Fact::MachineUp { node } => _ = off.remove(&node),
-            // What a machine that is off has left open falls silent; nobody waits there.
+            // Ignore connections left open by a powered-off node: no client is waiting on them.
             Fact::ClientServed { client, .. } if host(client).is_some_and(|node| off.contains(&node)) => continue,
             _ => {}
         }
@@ -102,7 +102,7 @@ pub(super) fn over_time(trace: &Trace) -> Vec<Clients> {
     named.map(|(name, steps)| Clients { name, steps }).collect()
 }
 
-/// The last value of a moment counts.
+/// Appends a point to the series, or replaces the last point if it has the same time.
 fn put(steps: &mut Steps<Served>, at: Time, served: Served) {
     let at = at.secs_f64();
     match steps.last_mut() {

@@ -1,16 +1,16 @@
-//! A command line that a shell reads back as the same words, broken into short lines.
+//! Quotes and wraps a command line so that a POSIX shell parses it back into the same words.
 
 use super::safe::{columns, escaped};
 use crate::config::escape::shell_word;
 
-/// Longest piece of a word on one line; with quotes, margin and backslash it stays below 80 columns.
+/// The longest piece of a word on one line. With quotes, indentation and backslash, the line stays below 80 columns.
 const PIECE: usize = 64;
 
-/// Columns of a line, its backslash left out.
+/// The maximum width of a line, excluding its trailing backslash.
 const ROOM: usize = 78;
 
-/// `label` and the words, quoted for a POSIX shell, on lines of at most 80 columns that end in a backslash where
-/// the command goes on. Characters that a terminal must not get are escaped and then no longer the same word.
+/// Formats `label` and the words, quoted for a POSIX shell, as backslash-continued lines of at most 80 columns. Control
+/// characters are escaped, so a word that contains one does not round-trip.
 pub(super) fn lines(label: &str, words: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = label.to_owned();
@@ -31,12 +31,12 @@ pub(super) fn lines(label: &str, words: &[String]) -> Vec<String> {
     lines
 }
 
-/// The words on one line, quoted.
+/// Joins the shell-quoted words on one line.
 pub(super) fn line(words: &[String]) -> String {
     words.iter().map(|word| pieces(word).concat()).collect::<Vec<String>>().join(" ")
 }
 
-/// The word in quoted pieces that a shell joins again.
+/// Splits a word into quoted pieces that a shell concatenates back into the word.
 fn pieces(word: &str) -> Vec<String> {
     let safe = escaped(word);
     let mut pieces = Vec::new();
@@ -45,7 +45,7 @@ fn pieces(word: &str) -> Vec<String> {
         if columns(&piece) + 2 > PIECE {
             pieces.push(shell_word(&std::mem::take(&mut piece)));
         }
-        // A quote takes four columns once quoted: it gets a piece of its own.
+        // Escaping a single quote inside a quoted piece takes four columns, so it gets its own piece.
         if c == '\'' {
             if !piece.is_empty() {
                 pieces.push(shell_word(&std::mem::take(&mut piece)));

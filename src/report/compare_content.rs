@@ -8,9 +8,9 @@ use crate::prove::compare::{Comparison, FinalState, Pair, Row};
 use crate::prove::drawn::Ending;
 use crate::sim::outcome::NodeCount;
 
-/// The cell of a figure that a variant does not have.
+/// The cell text for a metric that a variant does not have.
 const NONE: &str = "-";
-/// The cell of a figure that a managed control plane hides.
+/// The cell text for a metric that a managed control plane hides.
 const NOT_OBSERVABLE: &str = "n/o";
 
 /// The warning for a comparison whose verdict is undecided.
@@ -22,7 +22,7 @@ pub(super) enum Status {
     Winner,
     /// Meets the objectives and completes on every seed.
     Safe,
-    /// Is not refuted, but does not always complete, or escaped a fault.
+    /// Is not refuted, but does not always hold or complete, or a scheduled fault did not fire.
     Inconclusive,
     /// Violates an objective on some seed.
     Unsafe,
@@ -43,7 +43,7 @@ impl Status {
         }
     }
 
-    /// A few words on a variant that has this status.
+    /// A short label, such as `too slow`, for a variant that has this status.
     pub(super) fn describe(self, row: &Row) -> &'static str {
         match self {
             Status::Winner => "recommended",
@@ -57,19 +57,19 @@ impl Status {
     }
 }
 
-/// One figure of every variant.
+/// A table column: one metric for every variant.
 pub(super) struct Column {
     /// The heading in a terminal.
     pub(super) short: &'static str,
-    /// The heading elsewhere.
+    /// The heading in Markdown and HTML.
     pub(super) long: &'static str,
     /// A definition that follows the heading, if it needs one.
     pub(super) meaning: Option<&'static str>,
-    /// One for each row of the table.
+    /// One cell for each row of the table.
     pub(super) cells: Vec<String>,
 }
 
-/// Figures by variant.
+/// A table with one row for each variant and one column for each metric.
 pub(super) struct Table {
     pub(super) title: &'static str,
     /// A sentence that applies to the whole table; may be empty.
@@ -79,7 +79,7 @@ pub(super) struct Table {
     pub(super) columns: Vec<Column>,
 }
 
-/// A column, unless no variant has the figure.
+/// Builds a column, or returns `None` if no variant has the metric.
 fn column<T>(
     items: &[T],
     [short, long, meaning]: [&'static str; 3],
@@ -112,7 +112,7 @@ pub(super) fn accrued(row: &Row, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }
 
-/// The figures that the ranking is based on.
+/// The table of the metrics that the ranking is based on.
 pub(super) fn results(found: &Comparison) -> Table {
     let (rows, of_seeds) = (&found.rows, |some: u64| Some(format!("{some}/{}", found.seeds)));
     let failed = ["failed", "Failed", "counts the seeds that violate an objective"];
@@ -182,7 +182,7 @@ pub(super) fn margins(found: &Comparison) -> Table {
     table("Safety margins", if is_hidden { note } else { "" }, columns)
 }
 
-/// Each other variant against the first.
+/// The table that compares every other variant with the top-ranked one on the same seeds.
 pub(super) fn paired(found: &Comparison) -> Table {
     let pairs = &found.pairs;
     let range = |interval: Option<(f64, f64)>| interval.map(|(low, high)| format!("{}..{}", signed(low), signed(high)));
@@ -215,7 +215,7 @@ impl Table {
         definitions.chain([self.note.clone()]).collect::<Vec<_>>().join(" ").trim_end().to_owned()
     }
 
-    /// This table with the columns of another that has the same rows.
+    /// Appends the columns of another table that has the same rows.
     pub(super) fn beside(mut self, other: Table) -> Table {
         self.columns.extend(other.columns);
         Table { note: format!("{} {}", self.note, other.note), ..self }

@@ -60,7 +60,7 @@ fn figure(svg: &str, description: &str) -> String {
     )
 }
 
-/// Each text, escaped, between two pieces of markup.
+/// Escapes each text and wraps it in the `open` and `close` tags.
 fn each(texts: &[String], open: &str, close: &str) -> String {
     texts.iter().map(|text| format!("{open}{}{close}", markup(text))).collect()
 }
@@ -89,7 +89,7 @@ fn recommendation(found: &Comparison) -> String {
     if let Some(row) = found.rows.first().filter(|_| found.winner.is_some()) {
         headline = format!("Use {}", row.label);
         let table = content::results(found).beside(content::costs(found));
-        // The ranking criteria are in the sentences; these are the figures to plan with.
+        // The sentences already give the ranking criteria, so the tiles show only duration and cost.
         let start = table.columns.iter().position(|column| column.short == "duration").unwrap_or_default();
         let tile = |it: &content::Column| format!("<div><dt>{}</dt><dd>{}</dd></div>", it.long, it.cells[0]);
         figures = format!("<dl class=\"figures\">{}</dl>", table.columns[start..].iter().map(tile).collect::<String>());

@@ -1,4 +1,4 @@
-//! A comparison for a terminal: the recommendation, tables of figures, and what explains them.
+//! Terminal report of `compare`: the recommendation, tables of metrics, and an explanation for each variant.
 
 use super::compare_content::{self as content, Status, Table};
 use super::page::{COLUMNS, Page, Tone, window};
@@ -10,12 +10,12 @@ use crate::sim::outcome::Verdict;
 /// The spaces before a table and between its columns.
 const GAP: usize = 2;
 
-/// The report in lines of at most 80 columns.
+/// Renders the report in lines of at most 80 columns.
 pub fn render(found: &Comparison, color: bool) -> String {
     within(found, COLUMNS, color)
 }
 
-/// The report for a terminal with this many columns; 0 if that is unknown.
+/// Renders the report for a terminal that is `columns` wide. Pass 0 if the width is unknown.
 pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
     let columns = if columns == 0 { COLUMNS } else { columns.max(window(columns)) };
     let mut page = Page::within(columns, color);
@@ -23,7 +23,7 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
     let tables = [content::results(found), content::costs(found), content::margins(found), content::paired(found)];
     let figures = tables.iter().map(|table| widths(table).iter().sum::<usize>()).max().unwrap_or_default();
     let mut names: Vec<String> = found.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect();
-    // Names are never cut: if one does not fit beside the figures, the tables refer to a numbered list.
+    // Names are never truncated: if one does not fit beside the metrics, the tables refer to a numbered list.
     if names.iter().any(|name| GAP + safe::columns(name) + figures > columns) {
         names = (1..=names.len()).map(|rank| format!("#{rank}")).collect();
         ranking(&mut page, found, &names);

@@ -6,9 +6,9 @@ use super::safe::padded;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, NodeCount, Upgrade, UpgradeResult};
 
-/// The number of faults that are listed.
+/// The maximum number of injected faults that are listed.
 const FAULTS_SHOWN: usize = 4;
-/// The number of lines of nodes that are listed.
+/// The maximum number of lines that describe the final state of the nodes.
 const NODE_LINES: usize = 10;
 /// Width of a node group's name, in columns.
 const GROUP_COLUMNS: usize = 14;
@@ -27,7 +27,7 @@ fn describe(fault: &FiredFault) -> String {
     format!("{}{times}{late}", fault.fault)
 }
 
-/// Ends the section on the upgrade with what it used. If it did not complete, adds the state of the nodes.
+/// Prints the maintenance windows and extra capacity used and, if the upgrade did not complete, the state of the nodes.
 pub(super) fn section(page: &mut Page, outcome: &Outcome) {
     if let Some(windows) = outcome.upgrade.maintenance_windows {
         page.line(&format!("  maintenance windows used: {}", count(windows)));

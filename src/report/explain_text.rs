@@ -1,4 +1,5 @@
-//! Chains of causes for a person at a terminal: each effect below its cause, with the reference behind its rule.
+//! Terminal report of `explain`: causal chains, with each effect below its cause and the source of the modelled
+//! behaviour.
 
 use super::figures::timed;
 use super::look::Look;
@@ -7,7 +8,7 @@ use crate::prove::explain::Step;
 use crate::sim::Outcome;
 use crate::sim::outcome::Reason;
 
-/// The page for a window: 80 columns where nobody says otherwise; one line break at the end of each line.
+/// Renders the causal chains at the width that `look` gives. Every line ends with a newline.
 pub fn render(outcome: &Outcome, chains: &[(Reason, Vec<Step>)], look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     let about = format!("{}, {}, seed {}", outcome.scenario.name, outcome.strategy, outcome.seed);

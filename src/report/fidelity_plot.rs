@@ -1,9 +1,8 @@
-//! The comparison with a measured cluster as a picture, one for each experiment: in each row the measured values as
-//! dots over the simulated 5 to 95 % range and its median.
+//! Plots one experiment's measurements from a real cluster against the simulation. Each row shows the measured values
+//! as dots over the simulated median and 5th to 95th percentile range.
 //!
-//! Every row has an axis of its own, from the least to the most of what it shows, with both ends written beside it, and
-//! how often what it shows never happened in a measurement.
-//! Nothing is told by colour alone: what does not fit says so at the end of its row.
+//! Every row has its own axis, labelled with its minimum, its maximum and the number of measurements in which the event
+//! never occurred. Each row ends with its verdict in words, so the plot does not rely on colour.
 
 pub use super::canvas::DrawError;
 use super::canvas::{Canvas, Side, cut_to};
@@ -14,33 +13,33 @@ use super::panels::{LABEL, NOTE};
 use crate::fidelity::report::{Family, Figure, Setting, Verdict};
 use crate::fidelity::row::Unit;
 
-/// Width of the page, pixels.
+/// Width of the image, in pixels.
 const WIDTH: i32 = 1200;
-/// Left and right edge of everything, pixels.
+/// Left and right edge of the content, in pixels.
 const MARGIN: (i32, i32) = (28, 1172);
-/// Left and right edge of the rows' axes, pixels.
+/// Left and right edge of each row's axis, in pixels.
 const AXIS: (i32, i32) = (350, 970);
-/// Below title and legend, pixels.
+/// Top of the content below the title and legend, in pixels.
 const TOP: i32 = 92;
-/// Height of a row, pixels.
+/// Height of a row, in pixels.
 const ROW: i32 = 24;
-/// Height of a setting's heading, pixels.
+/// Height of the heading above each experiment configuration, in pixels.
 const HEAD: i32 = 34;
-/// Radius of a dot, pixels.
+/// Radius of a dot, in pixels.
 const DOT: i32 = 5;
 
-/// The picture as SVG.
+/// Renders the plot as SVG.
 ///
 /// # Errors
-/// Only by a defect: fonts and target are in memory.
+/// Fails only because of a bug: the fonts and the output are in memory.
 pub fn svg(family: &Family) -> Result<String, DrawError> {
     page(family).svg()
 }
 
-/// The picture as PNG, 1200 pixels wide.
+/// Renders the plot as a PNG that is 1200 pixels wide.
 ///
 /// # Errors
-/// Only by a defect: fonts and target are in memory.
+/// Fails only because of a bug: the fonts and the output are in memory.
 pub fn png(family: &Family) -> Result<Vec<u8>, DrawError> {
     page(family).png()
 }
@@ -65,7 +64,7 @@ fn page(family: &Family) -> Canvas {
     canvas
 }
 
-/// `rollout: 3 of 26 rows do not fit: cut, first refused, ...`.
+/// The plot's title, such as `rollout: 3 of 26 metrics do not fit: ...`.
 fn finding(family: &Family) -> String {
     let rows = || family.settings.iter().flat_map(|setting| &setting.rows);
     let fails = |row: &&Figure| matches!(row.verdict, Verdict::Off | Verdict::TooWide);
@@ -87,7 +86,7 @@ fn block(canvas: &mut Canvas, top: i32, setting: &Setting) {
     }
 }
 
-/// One row, its middle at `y`.
+/// Draws the row of one metric, vertically centred on `y`.
 fn lane(canvas: &mut Canvas, y: i32, row: &Figure) {
     let name = cut_to(&row.name, AXIS.0 - MARGIN.0 - 80, LABEL, false);
     canvas.text((MARGIN.0 + 12, y), &name, LABEL, TEXT, Side::Start);
@@ -129,7 +128,7 @@ fn lane(canvas: &mut Canvas, y: i32, row: &Figure) {
     canvas.text((AXIS.1 + 12, y), &told.join(", "), NOTE, SOFT, Side::Start);
 }
 
-/// Where a value stands between both ends of its row's axis; in its middle where both are one.
+/// The x coordinate of a value on an axis that spans `from` to `to`, or the middle of the axis if they are equal.
 fn place(value: f64, from: f64, to: f64) -> i32 {
     let share = if to > from { (value - from) / (to - from) } else { 0.5 };
     AXIS.0 + 8 + (share * f64::from(AXIS.1 - AXIS.0 - 16)).round() as i32

@@ -1,4 +1,5 @@
-//! The comparison with measured clusters for a person at a terminal: the verdict, then a table for each setting.
+//! Terminal report that compares the simulation with measurements from real clusters: the verdict, then a table for
+//! each experiment configuration.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +10,13 @@ use super::safe::{columns, padded};
 use crate::fidelity::report::{Coverage, Family, Fidelity, Figure, PublicCase, Setting, Totals, Verdict};
 use crate::fidelity::row::{Aspect, Unit};
 
-/// Columns of a row's name, its measured values, its simulated median and range.
+/// Column widths of a metric's name, measured values, simulated median and simulated range.
 const NAME: usize = 29;
 const MEASURED: usize = 14;
 const MEDIAN: usize = 6;
 const RANGE: usize = 15;
 
-/// The page for a window: 80 columns where nobody says otherwise; one line break at the end of each line.
+/// Renders the report at the width that `look` gives. Every line ends with a newline.
 pub fn render(fidelity: &Fidelity, look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     verdict(&mut page, fidelity);
@@ -82,7 +83,7 @@ fn table(page: &mut Page, setting: &Setting) {
     }
 }
 
-/// A line of a table. In a narrow window its name has one of its own.
+/// Prints a table row. In a narrow terminal, the metric's name gets its own line.
 fn line(page: &mut Page, tone: Option<Tone>, [name, measured, median, range, p]: [String; 5], verdict: &str) {
     let right = |text: &str, room: usize| format!("{}{text}", " ".repeat(room.saturating_sub(columns(text))));
     let end = if p.is_empty() { verdict.to_owned() } else { format!("{} {verdict}", right(&p, 5)) };
@@ -110,14 +111,15 @@ const fn outcome(verdict: Verdict) -> &'static str {
     }
 }
 
-/// The judged values, or all where none is judged: one by one, or the least and the most.
+/// Formats the measured values that were compared (all values if none was): as a list, or as a range if that is too
+/// wide.
 fn measured(row: &Figure) -> String {
     let judged = row.measured.iter().zip(&row.judged).filter(|(_, judged)| **judged).map(|(value, _)| *value);
     let mut values: Vec<Option<f64>> = judged.collect();
     if values.is_empty() {
         values.clone_from(&row.measured);
     }
-    // What never happened comes last, as in the test.
+    // Events that never occurred sort last, as in the statistical test.
     values.sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
     let each: Vec<String> = values.iter().map(|value| number(*value, row.unit)).collect();
     let list = each.join(" ");
@@ -129,7 +131,7 @@ fn measured(row: &Figure) -> String {
     }
 }
 
-/// From one to the other, in so many columns where they allow it.
+/// Formats `from .. to`, without the spaces if it would be wider than `room` columns.
 fn between(from: &str, to: &str, room: usize) -> String {
     let wide = format!("{from} .. {to}");
     if columns(&wide) <= room { wide } else { format!("{from}..{to}") }
@@ -142,7 +144,7 @@ fn range(row: &Figure) -> String {
     }
 }
 
-/// A count or seconds in at most seven columns.
+/// Formats a count or a time in seconds in at most seven columns.
 fn number(value: Option<f64>, unit: Unit) -> String {
     let Some(value) = value else { return "never".to_owned() };
     let size = value.abs();
@@ -163,7 +165,7 @@ fn p_value(row: &Figure) -> String {
     }
 }
 
-/// A probability in at most five columns.
+/// Formats a p-value in at most five columns.
 fn short_p(p: f64) -> String {
     match p {
         p if p >= 0.0095 => format!("{p:.2}"),
@@ -220,7 +222,7 @@ fn coverage(page: &mut Page, tests: &[Coverage]) {
     }
 }
 
-/// How well the rows of each cluster fit, where several were measured.
+/// Prints how well the metrics fit for each measured Kubernetes version, if there are several.
 fn clusters(page: &mut Page, families: &[Family]) {
     let mut found = BTreeMap::<&str, (Totals, [usize; 2])>::new();
     for setting in families.iter().flat_map(|family| &family.settings) {

@@ -3,25 +3,25 @@
 use crate::base::words::whole_millis;
 pub use crate::base::words::{count, counted, length, listed};
 
-/// A moment as minutes and seconds, `3:07`; from 100 minutes on with hours, `1:43:07`.
+/// Formats a time as minutes and seconds (`3:07`), with hours from 100 minutes on (`1:43:07`).
 pub fn clock(seconds: f64) -> String {
     let whole = whole_millis(seconds) / 1000;
     let (minutes, rest) = (whole / 60, whole % 60);
     if minutes < 100 { format!("{minutes}:{rest:02}") } else { clock_with_hours(seconds) }
 }
 
-/// A moment as hours, minutes and seconds, `0:43:07`.
+/// Formats a time as hours, minutes and seconds: `0:43:07`.
 pub fn clock_with_hours(seconds: f64) -> String {
     let whole = whole_millis(seconds) / 1000;
     format!("{}:{:02}:{:02}", whole / 3600, whole / 60 % 60, whole % 60)
 }
 
-/// A moment to the millisecond, `3:07.310`.
+/// Formats a time with milliseconds: `3:07.310`.
 pub fn instant(seconds: f64) -> String {
     format!("{}.{:03}", clock(seconds), whole_millis(seconds) % 1000)
 }
 
-/// A line of a chain, `600.011 s web-1 is evicted`, with its moment as people read moments: `10:00.011 web-1 is evicted`.
+/// Reformats the timestamp of a causal chain line: `600.011 s web-1 is evicted` becomes `10:00.011 web-1 is evicted`.
 pub fn timed(line: &str) -> String {
     let words = line.trim_start();
     let is_moment = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit() || b == b'.');
@@ -31,7 +31,7 @@ pub fn timed(line: &str) -> String {
     }
 }
 
-/// A length of time in at most seven characters: `0.4s`, `12s`, `4m07s`, `2h05m`.
+/// Formats a duration in at most seven characters: `0.4s`, `12s`, `4m07s`, `2h05m`.
 pub fn short_length(seconds: f64) -> String {
     let millis = whole_millis(seconds);
     let whole = (millis + 500) / 1000;
@@ -45,7 +45,7 @@ pub fn short_length(seconds: f64) -> String {
     }
 }
 
-/// A length of time for a title: whole minutes from two minutes on, seconds below.
+/// Formats a rounded duration for a title: seconds below two minutes, otherwise whole minutes.
 pub fn about(seconds: f64) -> String {
     let whole = (whole_millis(seconds) + 500) / 1000;
     match whole {
@@ -55,7 +55,7 @@ pub fn about(seconds: f64) -> String {
     }
 }
 
-/// A small expected number: two significant digits below ten, whole above.
+/// Formats an expected value: two decimals below one, one decimal below ten, otherwise a whole number.
 pub fn expected(n: f64) -> String {
     if !n.is_finite() || n <= 0.0 {
         "0".to_owned()

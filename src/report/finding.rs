@@ -1,4 +1,4 @@
-//! What a run found, in one sentence: the first line of the text and the title of the drawing.
+//! One-sentence summary of a run, used as the first line of the text report and as the title of the timeline.
 
 use super::figures::{about, count, counted, length};
 use crate::base::Version;
@@ -7,7 +7,7 @@ use crate::sim::Outcome;
 use crate::sim::outcome::{DURATION, Reason, UpgradeResult, Verdict};
 use crate::world::messages::fact::Fact;
 
-/// The finding without names: `nothing lost`, `41 of 1,204,331 requests lost`.
+/// Summarizes the run's result, such as `no requests lost` or `41 of 1,204,331 requests lost`.
 pub fn finding(outcome: &Outcome) -> String {
     let is_conclusive = outcome.verdict == Verdict::Undecided && outcome.reasons.iter().all(Reason::is_caveat);
     if let Some(objection) = outcome.caveats.objection().filter(|_| is_conclusive) {
@@ -49,7 +49,7 @@ pub fn finding(outcome: &Outcome) -> String {
             format!("the `{}` check did not pass", reason.law)
         }
         (None, None, Verdict::Undecided) => "a simulation limit was reached before a verdict".to_owned(),
-        // That nothing was lost would sound like an answer.
+        // "No requests lost" would be misleading if none were sent.
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) if requests.sent == 0 => {
             format!("no requests were sent{beside}")
         }
@@ -69,8 +69,8 @@ fn down_meanwhile(outcome: &Outcome) -> Option<String> {
     })
 }
 
-/// The finding with its scenario, strategy, versions and length:
-/// `book-ch18: kops-1.15, 1.14.10 to 1.15.7 in 31 min: nothing lost`.
+/// The summary with the scenario, strategy, versions and duration: `book-ch18: kops-1.15, 1.14.10 to 1.15.7 in 31 min:
+/// no requests lost`.
 pub fn title(outcome: &Outcome, trace: Option<&Trace>) -> String {
     let versions = match trace.and_then(versions) {
         Some((from, to)) if from != to => format!(", {from} to {to}"),
@@ -84,7 +84,7 @@ pub fn title(outcome: &Outcome, trace: Option<&Trace>) -> String {
     format!("{}: {}{versions} {time}: {}", outcome.scenario.name, outcome.strategy, finding(outcome))
 }
 
-/// The oldest and the newest version that any machine ran.
+/// The oldest and the newest Kubernetes version that any node ran.
 pub fn versions(trace: &Trace) -> Option<(Version, Version)> {
     let registered = trace.records.iter().filter_map(|record| {
         let Fact::NodeRegistered { version, .. } = record.fact else { return None };

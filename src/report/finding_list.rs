@@ -12,7 +12,7 @@ use crate::sim::findings::{Finding, Severity};
 const SEPARATE_MAX: usize = 6;
 /// Up to this many findings are all listed on a terminal.
 const LISTED_MAX: usize = 60;
-/// The findings that each entry lists if there are more than that.
+/// The findings that each grouped entry lists if the total exceeds `LISTED_MAX`.
 const MEMBERS_MAX: usize = 5;
 /// The indentation of everything below a finding's label.
 const MARGIN: &str = "        ";
@@ -128,7 +128,7 @@ fn grouped(page: &mut Page, group: &[&Finding], shown: usize, listing: Listing) 
     page.more("        - ", group.len().saturating_sub(shown), "");
 }
 
-/// A title with the finding's location at the right edge, or on the next line if both do not fit.
+/// Prints a title with the finding's file location at the right edge, or on the next line if both do not fit.
 fn located(page: &mut Page, (tone, label): (Tone, &str), title: &str, finding: &Finding) {
     let Some(location) = &finding.location else { return page.toned_paragraph(tone, label, title) };
     let used = columns(label) + columns(&escaped(title)) + columns(&escaped(location));

@@ -1,15 +1,15 @@
-//! What a scenario shows without a run, for a person at a terminal.
+//! Terminal report of the findings of a scenario's static checks.
 
 use super::page::{COLUMNS, Page, window};
 use crate::prove::checks::Finding;
 
-/// What several apps have in common: the first finding, and whom else it is true of.
+/// A finding, with the names of the other workloads that have the same one.
 pub struct Shared<'a> {
     finding: &'a Finding,
     others: Vec<&'a str>,
 }
 
-/// The findings, with those of one rule that differ only in a name put together.
+/// Groups findings of the same rule whose messages differ only in the first quoted name.
 pub fn shared(findings: &[Finding]) -> Vec<Shared<'_>> {
     let mut all: Vec<Shared<'_>> = Vec::new();
     for finding in findings {
@@ -28,28 +28,28 @@ pub fn shared(findings: &[Finding]) -> Vec<Shared<'_>> {
     all
 }
 
-/// The first name in backquotes, and what is said of it.
+/// Splits a message into its first name in backquotes and the text before and after it.
 fn parted(message: &str) -> (&str, (&str, &str)) {
     let mut parts = message.splitn(3, '`');
     let (before, name, after) = (parts.next(), parts.next(), parts.next());
     (name.unwrap_or_default(), (before.unwrap_or_default(), after.unwrap_or_default()))
 }
 
-/// The findings, two paragraphs each; nothing where there is none.
+/// Renders each finding with its suggested fix. Returns an empty string if there are no findings.
 pub fn render(findings: &[Finding]) -> String {
     render_within(findings, COLUMNS)
 }
 
-/// [`render`], for a window of so many columns.
+/// [`render`] for a terminal that is `columns` wide.
 pub fn render_within(findings: &[Finding], columns: usize) -> String {
     let mut page = Page::within(window(columns), false);
     lines(&mut page, findings);
     page.finish()
 }
 
-/// The findings on a page: what is so, and the way out.
+/// Prints each finding, followed by its suggested fix.
 pub(super) fn lines(page: &mut Page, findings: &[Finding]) {
-    /// Names that are told.
+    /// The maximum number of other workloads that are named for one finding.
     const NAMED: usize = 6;
     for Shared { finding, others } in shared(findings) {
         page.paragraph("  note: ", &format!("{} ({})", finding.message, finding.rule));

@@ -1,4 +1,4 @@
-//! What to do after a run. The fixes themselves are part of its findings.
+//! Suggested next steps after a run. The fixes themselves are part of the run's findings.
 
 use super::{caveats, reasons};
 use crate::sim::Outcome;

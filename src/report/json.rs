@@ -1,4 +1,4 @@
-//! What was found as JSON: fields in the order of their declaration, indented, floats to six decimals.
+//! JSON output: indented, with fields in declaration order and floats rounded to six decimals.
 
 use std::io;
 
@@ -7,13 +7,13 @@ use serde_json::ser::{Formatter, PrettyFormatter, Serializer};
 
 use crate::config::is_unsafe;
 
-/// Decimals of a float. Times are seconds, so this is the microsecond.
+/// Decimal places of a float. Times are in seconds, so this gives microsecond precision.
 const DECIMALS: usize = 6;
 
-/// An outcome, or what else was found, as JSON, with a line break at its end.
+/// Serializes an outcome or any other result as JSON, with a trailing newline.
 ///
-/// Floats are rounded to six decimals, so that the bytes are equal wherever what was found is equal to that precision;
-/// what is no number is `null`.
+/// Floats are rounded to six decimals, so results that are equal to that precision give identical bytes. NaN and
+/// infinity become `null`.
 pub fn render<T: Serialize>(found: &T) -> String {
     let mut bytes = Vec::new();
     let mut serializer = Serializer::with_formatter(&mut bytes, Rounding::default());
@@ -22,13 +22,13 @@ pub fn render<T: Serialize>(found: &T) -> String {
     String::from_utf8(bytes).expect("the serialized JSON result is not valid UTF-8")
 }
 
-/// serde_json's indented form, with rounded floats.
+/// serde_json's pretty formatter, with rounded floats.
 #[derive(Default)]
 struct Rounding {
     pretty: PrettyFormatter<'static>,
 }
 
-/// Passes a call on to the indented form.
+/// Delegates these methods to the pretty formatter.
 macro_rules! as_pretty {
     ($($name:ident($($arg:ident: $kind:ty),*);)+) => {$(
         fn $name<W: ?Sized + io::Write>(&mut self, writer: &mut W, $($arg: $kind),*) -> io::Result<()> {
@@ -54,7 +54,7 @@ impl Formatter for Rounding {
         writer.write_all(rounded(value).as_bytes())
     }
 
-    /// What a terminal or a page would obey is written as an escape, so that it parses back to the same text.
+    /// Writes characters that a terminal or browser would interpret as `\u` escapes, which parse back to the same text.
     fn write_string_fragment<W: ?Sized + io::Write>(&mut self, writer: &mut W, fragment: &str) -> io::Result<()> {
         for c in fragment.chars() {
             match is_unsafe(c) {
@@ -66,7 +66,7 @@ impl Formatter for Rounding {
     }
 }
 
-/// `12.5`, `0.0`, `0.333333`: at least one decimal, so that a float is seen to be one.
+/// Formats a float with one to six decimals, so that it never looks like an integer: `12.5`, `0.0`, `0.333333`.
 fn rounded(value: f64) -> String {
     let text = format!("{value:.DECIMALS$}");
     let short = text.trim_end_matches('0');

@@ -1,15 +1,15 @@
-//! Exercises for programs: what `lab_text` says, as data.
+//! JSON output of the `lab` commands, with the same content as `lab_text`.
 
 use serde_json::{Map, Value as Json, json};
 
 use crate::lab::{CATALOG, Checked, Lab, Question, changes};
 
-/// All exercises.
+/// Lists all labs.
 pub fn list() -> Json {
     CATALOG.iter().enumerate().map(|(place, lab)| one((place + 1, lab))).collect()
 }
 
-/// An exercise, as it stands in the list.
+/// One lab's entry in the list.
 fn one((number, lab): (usize, &Lab)) -> Json {
     json!({
         "lab": number,
@@ -27,12 +27,12 @@ fn asked<'a>(questions: impl IntoIterator<Item = &'a Question>) -> Json {
     questions.into_iter().map(|question| json!({ "key": question.key, "asks": question.asks })).collect()
 }
 
-/// How an exercise begins, with this file to edit.
+/// The output of `lab start`: the lab and the file to edit.
 pub fn begin(lab: (usize, &Lab), file: &str) -> Json {
     json!({ "file": file, "exercise": one(lab) })
 }
 
-/// What a check found. Each kind of finding is empty where it is not the reason.
+/// The result of `lab check`. The fields for failure reasons that do not apply are empty.
 pub fn checked((number, lab): (usize, &Lab), checked: &Checked) -> Json {
     let (mut changed, mut unanswered, mut why, mut chain): (&[String], Json, Option<&str>, &[String]) =
         (&[], json!([]), None, &[]);
@@ -56,12 +56,12 @@ pub fn checked((number, lab): (usize, &Lab), checked: &Checked) -> Json {
     })
 }
 
-/// A hint: which, of how many.
+/// A hint, with its number and the total number of hints.
 pub fn hint((number, all): (usize, usize), text: &str) -> Json {
     json!({ "hint": number, "of": all, "text": text })
 }
 
-/// Answers, each with whether it has just passed.
+/// The solutions of these labs, each with whether it passed its check.
 pub fn answers(tried: &[((usize, &Lab), bool)]) -> Json {
     let one = |((number, lab), passes): &((usize, &Lab), bool)| {
         let answers: Map<String, Json> =

@@ -1,4 +1,4 @@
-//! Exercises for a person at a terminal: the list, how one begins, what a check found, what solves it.
+//! Terminal output of the `lab` commands: the list of labs, instructions, hints, check results and solutions.
 
 use super::figures::timed;
 use super::look::Look;
@@ -6,7 +6,7 @@ use super::page::{Page, Tone};
 use super::safe::escaped;
 use crate::lab::{CATALOG, Checked, Lab, changes};
 
-/// All exercises.
+/// Lists all labs.
 pub fn list(look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     page.toned(Tone::Head, &format!("      {:<48} {:<15} minutes", "lab", "chapter 18"), "");
@@ -18,7 +18,7 @@ pub fn list(look: impl Into<Look>) -> String {
     page.finish()
 }
 
-/// How an exercise begins, in this folder, with this file to edit.
+/// The instructions for a lab that was started in `folder`, where `file` is the one to edit.
 pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     page.toned(Tone::Head, &format!("Lab {number}: {}", lab.title), "");
@@ -42,14 +42,14 @@ pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, look: impl 
     page.finish()
 }
 
-/// One of so many hints.
+/// A hint, with its number and the total number of hints.
 pub fn hint((number, of): (usize, usize), hint: &str, look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     page.line(&format!("Hint {number} of {of}: {hint}"));
     page.finish()
 }
 
-/// What a check found.
+/// The result of `lab check`.
 pub fn checked((number, lab): (usize, &Lab), checked: &Checked, folder: &str, look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     match checked {
@@ -85,7 +85,7 @@ pub fn checked((number, lab): (usize, &Lab), checked: &Checked, folder: &str, lo
     page.finish()
 }
 
-/// What solves these exercises and why, each with whether it has just passed.
+/// The solutions of these labs with their explanations, each with whether it passed its check.
 pub fn answers(tried: &[((usize, &Lab), bool)], look: impl Into<Look>) -> String {
     let mut page = Page::new(look);
     for (place, ((number, lab), passes)) in tried.iter().enumerate() {

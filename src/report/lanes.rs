@@ -1,4 +1,4 @@
-//! The machines of a run as lanes: one for each place in the cluster, replacements in the lane of what they replace.
+//! Groups the nodes of a run into timeline lanes. A replacement node shares the lane of the node that it replaces.
 
 use std::collections::BTreeMap;
 
@@ -10,19 +10,19 @@ use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, StepPhase};
 use crate::world::store::NodeReady;
 
-/// A stretch of time in seconds.
+/// A time interval as (start, end) in seconds.
 pub(super) type Stretch = (f64, f64);
 
-/// One place in the cluster: `master-1`, `workers-2`, or a step of the plan that is about no machine.
+/// One timeline row: a node such as `workers-2` and its replacements, or the upgrade steps that concern no single node.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Lane {
-    /// Its label.
+    /// The name shown beside the lane.
     pub(super) label: String,
-    /// What it is part of.
+    /// The group that the lane belongs to.
     pub(super) kind: Kind,
-    /// Its machines one after another, with the version of each stretch.
+    /// The intervals in which the lane's successive instances existed, each with its Kubernetes version.
     pub(super) lives: Vec<(Stretch, Version)>,
-    /// The phases of its steps.
+    /// The upgrade phases, without overlaps.
     pub(super) phases: Vec<(Stretch, StepPhase)>,
     /// The parts of `lives` in which the node was Ready.
     pub(super) ready: Vec<(Stretch, Version)>,
@@ -30,18 +30,18 @@ pub(super) struct Lane {
     pub(super) unready: Vec<Stretch>,
 }
 
-/// What a lane is part of.
+/// The group that a lane belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
-    /// The plan itself: steps about a whole pool, all masters, the cluster.
+    /// Upgrade steps that concern a whole node pool, the control plane or the cluster.
     Plan,
-    /// The masters.
+    /// The control-plane nodes.
     Master,
-    /// A pool of workers, by name.
+    /// A worker node pool, by name.
     Pool(String),
 }
 
-/// The lanes: the plan's own first, then masters, then pools, each in the order of their machines.
+/// Builds the lanes: group-wide upgrade steps first, then control-plane nodes, then node pools, each in node order.
 pub(super) fn lanes(outcome: &Outcome, trace: &Trace) -> Vec<Lane> {
     let mut lanes: Vec<Lane> = Vec::new();
     let mut places: BTreeMap<String, usize> = BTreeMap::new();
@@ -103,7 +103,7 @@ impl Lane {
     }
 }
 
-/// The place a label names: that of `workers-2.1`, a first replacement, is `workers-2`.
+/// Strips the replacement number from a node name: `workers-2.1` becomes `workers-2`.
 fn place(label: &str) -> &str {
     match label.rsplit_once('.') {
         Some((base, ordinal)) if !base.is_empty() && is_number(ordinal) => base,
@@ -111,7 +111,7 @@ fn place(label: &str) -> &str {
     }
 }
 
-/// The pool a place names: that of `workers-2` is `workers`.
+/// Strips the node number to get the node pool's name: `workers-2` becomes `workers`.
 fn pool(place: &str) -> &str {
     match place.rsplit_once('-') {
         Some((base, ordinal)) if !base.is_empty() && is_number(ordinal) => base,
@@ -123,7 +123,7 @@ fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
 }
 
-/// Each machine's life, cut where its version changes.
+/// Each node's lifetime, split at every version change.
 fn lives(trace: &Trace) -> Vec<(NodeId, Vec<(Stretch, Version)>)> {
     struct Life {
         from: f64,
@@ -139,7 +139,7 @@ fn lives(trace: &Trace) -> Vec<(NodeId, Vec<(Stretch, Version)>)> {
         } else if let Fact::MachineOff { node } | Fact::NodeDeleted { node } = record.fact {
             all[node.index()].to.get_or_insert(at);
         } else if let Fact::MachineUp { node } = record.fact {
-            // It was off for a reboot only.
+            // The node was only rebooting.
             all[node.index()].to = None;
         } else if let Fact::NodeRegistered { node, version } = record.fact {
             all[node.index()].changes.push((at, version));

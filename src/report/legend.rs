@@ -1,10 +1,10 @@
-//! The legend: what each colour means, in rows that end before the edge of the page.
+//! Draws a chart's legend, wrapping its rows at the right edge.
 
 use super::canvas::{Canvas, Side, text_width};
 use super::palette::{Ink, RULE, TEXT};
 use super::panels::NOTE;
 
-/// How a colour is shown.
+/// The shape of a legend entry's colour sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Swatch {
     /// A filled square.
@@ -13,13 +13,13 @@ pub(super) enum Swatch {
     Hatched,
     /// A thick line.
     Bar,
-    /// A disc.
+    /// A filled circle.
     Dot,
-    /// The rim of a disc.
+    /// An outlined circle.
     Ring,
 }
 
-/// One entry.
+/// One legend entry.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Item {
     pub(super) swatch: Swatch,
@@ -37,14 +37,14 @@ impl Item {
     }
 }
 
-/// Side of a swatch, pixels.
+/// Side length of a colour sample, in pixels.
 const SWATCH: i32 = 12;
-/// Between two entries, pixels.
+/// Space between two entries, in pixels.
 const GAP: i32 = 18;
-/// Height of a row, pixels.
+/// Height of a row, in pixels.
 pub(super) const ROW: i32 = 20;
 
-/// One line of the legend for each row of items; rows that are too long go on in the next. Returns the height.
+/// Draws each row of entries after its heading, wrapping rows that are too long. Returns the total height in pixels.
 pub(super) fn draw(canvas: &mut Canvas, (left, top): (i32, i32), right: i32, rows: &[(&str, Vec<Item>)]) -> i32 {
     let heads = rows.iter().map(|(head, _)| text_width(head, NOTE, true)).max().unwrap_or_default() + 14;
     let mut y = top + ROW / 2;

@@ -1,14 +1,14 @@
-//! How a page looks where it is read.
+//! Terminal settings for text reports: colour and width.
 
 use super::page::COLUMNS;
 
-/// With colour or without, in a window of so many columns. `true` and `false` stand for 80 columns with colour and
-/// without.
+/// The colour setting and width of a terminal. A `bool` converts to 80 columns with (`true`) or without (`false`)
+/// colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Look {
-    /// With colour. Never needed to understand the page.
+    /// Whether to use colour. No report relies on it for meaning.
     pub color: bool,
-    /// Columns of the window; a page has lines of 60 to 130.
+    /// The terminal's width in columns. Reports clamp it to between 60 and 130.
     pub columns: usize,
 }
 

@@ -1,4 +1,4 @@
-//! What became of the users' requests: what was lost, how, and whose it was.
+//! The section of a run's text report on client requests: losses by cause, workload and client group.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,12 +10,12 @@ use crate::sim::Outcome;
 use crate::sim::outcome::Share;
 use crate::world::messages::fact::Loss;
 
-/// Apps and client groups shown.
+/// The maximum number of workloads, and of client groups, that are listed.
 const SHARES: usize = 5;
-/// Columns of the longest bar of losses.
+/// Width of the longest bar in the chart of loss causes, in columns.
 const LOSS_BAR: u64 = 14;
 
-/// The section of requests.
+/// Prints the REQUESTS section, or the LOST section if requests were lost or at risk.
 pub(super) fn section(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     if requests.lost == 0 && requests.exposed_s <= 0.0 {
@@ -44,12 +44,12 @@ pub(super) fn section(page: &mut Page, outcome: &Outcome) {
     others(page, outcome);
 }
 
-/// What happened to a request that was lost so; nothing for a way that this version does not know.
+/// Describes a cause of request loss. Returns an empty string for an unknown cause.
 fn in_words(cause: &str) -> &'static str {
     Loss::ALL.into_iter().find(|loss| loss.name() == cause).map_or("", Loss::meaning)
 }
 
-/// The causes, the costliest first; those that cost nothing are left out.
+/// The causes that lost at least one request, sorted by the number lost, highest first.
 fn largest_first(by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
     let mut causes: Vec<(&str, u64)> =
         by_cause.iter().filter(|&(_, &lost)| lost > 0).map(|(cause, &lost)| (cause.as_str(), lost)).collect();
@@ -57,7 +57,7 @@ fn largest_first(by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
     causes
 }
 
-/// Where it was lost, the hardest hit first.
+/// Prints the workloads or client groups that lost requests or were at risk, those with the most losses first.
 fn shares(page: &mut Page, head: &str, shares: &BTreeMap<String, Share>) {
     let mut hit: Vec<(&String, &Share)> =
         shares.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).collect();
@@ -74,7 +74,7 @@ fn shares(page: &mut Page, head: &str, shares: &BTreeMap<String, Share>) {
     page.more("               ", hit.len().saturating_sub(SHARES), "");
 }
 
-/// What was neither answered nor lost, and how long answers took.
+/// Prints the latency percentiles and the number of cancelled and in-flight requests.
 fn others(page: &mut Page, outcome: &Outcome) {
     let requests = &outcome.requests;
     let latency = requests.latency_s;

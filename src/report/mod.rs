@@ -1,9 +1,8 @@
-//! Floor 9: pages. Every report is a pure function of an outcome and, where it draws history, a trace.
+//! Reports: text, JSON and charts. Each is a pure function of a result and, if it shows history, a trace.
 //!
-//! [`json`] is for programs, [`text`] for a terminal, [`timeline`] for the eye; [`fidelity_text`] and
-//! [`fidelity_plot`] show the comparison with measured clusters, [`prove_text`] a proof, [`explain_text`] chains of
-//! causes. Nothing here touches a disk, a
-//! clock or the environment; equal inputs give equal bytes.
+//! [`json`] is for programs, [`text`] for a terminal, and [`timeline`] draws a run. [`fidelity_text`] and
+//! [`fidelity_plot`] show the comparison with measured clusters, [`prove_text`] a proof, and [`explain_text`] causal
+//! chains. Nothing here uses the file system, the clock or the environment, so equal inputs give identical bytes.
 
 pub mod figures;
 pub mod finding;

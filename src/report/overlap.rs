@@ -1,9 +1,9 @@
-//! What shows of stretches of time that overlap.
+//! Resolves overlapping upgrade phases for display.
 
-/// From, to; seconds.
+/// A time interval as (start, end) in seconds.
 type Stretch = (f64, f64);
 
-/// The parts of phases that show where they overlap: the one that began last stands on top.
+/// The visible parts of the phases, in time order. Where phases overlap, the one that started last hides the others.
 pub(super) fn uncovered<P: Copy>(phases: &[(Stretch, P)]) -> Vec<(Stretch, P)> {
     let mut sorted = phases.to_vec();
     sorted.sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));

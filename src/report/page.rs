@@ -1,33 +1,32 @@
-//! A page of text under construction: lines of at most so many columns, with colour only where it was asked for.
+//! Builds a text report with a maximum line width and optional colour.
 //!
-//! Nothing is cut: who reads a verdict needs its end as much as its beginning. What is too long goes on in the next
-//! line.
+//! Long lines are wrapped, never truncated, because the end of a verdict matters as much as its start.
 
 use anstyle::{AnsiColor, Style as Ink};
 
 use super::look::Look;
 use super::safe::{broken, columns, escaped, wrapped};
 
-/// Columns of a line, where nobody knows how wide the reader's window is.
+/// The default line width, used when the terminal's width is unknown.
 pub(super) const COLUMNS: usize = 80;
 
-/// Columns of a page in a window of so many: longer lines are hard to read, shorter ones hold no table.
+/// Clamps a terminal's width: longer lines are hard to read, and tables do not fit in shorter ones.
 pub(super) fn window(columns: usize) -> usize {
     columns.clamp(60, 130)
 }
 
-/// What a colour stands for. No tone carries meaning that the words beside it do not.
+/// The purpose of a text colour. Colour only reinforces what the text already says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tone {
-    /// All is well.
+    /// Success.
     Good,
-    /// Something is lost or broken.
+    /// A failure or request loss.
     Bad,
-    /// Look here.
+    /// A warning or an undecided result.
     Doubt,
     /// A heading.
     Head,
-    /// Less important.
+    /// Secondary information.
     Dim,
 }
 
@@ -43,7 +42,7 @@ impl Tone {
     }
 }
 
-/// A page under construction.
+/// A text report under construction.
 #[derive(Debug)]
 pub(super) struct Page {
     text: String,
@@ -52,30 +51,30 @@ pub(super) struct Page {
 }
 
 impl Page {
-    /// An empty page for a reader's window.
+    /// Creates an empty page for a terminal with these settings.
     pub(super) fn new(look: impl Into<Look>) -> Page {
         let look = look.into();
         Page::within(window(look.columns), look.color)
     }
 
-    /// An empty page of lines of so many columns.
+    /// Creates an empty page that is exactly `columns` wide.
     pub(super) const fn within(columns: usize, color: bool) -> Page {
         Page { text: String::new(), color, columns }
     }
 
-    /// Columns of its lines.
+    /// The maximum line width.
     pub(super) const fn columns(&self) -> usize {
         self.columns
     }
 
-    /// A heading after an empty line, and what it comes to.
+    /// Appends an empty line and a heading, with the summary `sum` on the heading's line.
     pub(super) fn heading(&mut self, head: &str, sum: &str) {
         self.text.push('\n');
         let gap = if sum.is_empty() { "" } else { "  " };
         self.toned(Tone::Head, head, &format!("{gap}{sum}"));
     }
 
-    /// One line, escaped.
+    /// Appends a line, escaping control characters and wrapping it if necessary.
     pub(super) fn line(&mut self, line: &str) {
         for part in broken(line, self.columns) {
             self.text.push_str(part.trim_end());
@@ -83,7 +82,7 @@ impl Page {
         }
     }
 
-    /// One line whose head bears a tone.
+    /// Appends a line in which `head` is coloured.
     pub(super) fn toned(&mut self, tone: Tone, head: &str, rest: &str) {
         let mut parts = broken(&format!("{head}{rest}"), self.columns).into_iter();
         let first = parts.next().unwrap_or_default();
@@ -104,7 +103,7 @@ impl Page {
         }
     }
 
-    /// A text of any length: `first` before its first line, as many spaces before the others.
+    /// Appends word-wrapped text. The first line starts with `first`, and the others are indented by its width.
     pub(super) fn paragraph(&mut self, first: &str, text: &str) {
         let margin = columns(first);
         for (index, line) in wrapped(text, self.columns.saturating_sub(margin)).iter().enumerate() {
@@ -113,7 +112,7 @@ impl Page {
         }
     }
 
-    /// [`Page::paragraph`] with a tone for `first`.
+    /// Like [`Page::paragraph`], with `first` coloured.
     pub(super) fn toned_paragraph(&mut self, tone: Tone, first: &str, text: &str) {
         let margin = columns(first);
         let mut lines = wrapped(text, self.columns.saturating_sub(margin)).into_iter();
@@ -121,14 +120,14 @@ impl Page {
         lines.for_each(|line| self.line(&format!("{}{line}", " ".repeat(margin))));
     }
 
-    /// What a list leaves out: `and 12 more nodes`. Nothing where nothing is left out.
+    /// Appends a note such as `and 12 more nodes` to a shortened list, unless `left_out` is zero.
     pub(super) fn more(&mut self, margin: &str, left_out: usize, things: &str) {
         if left_out > 0 {
             self.toned(Tone::Dim, &format!("{margin}and {left_out} more{things}"), "");
         }
     }
 
-    /// Lines that stand as they are: safe already, and broken where they may be.
+    /// Appends lines unchanged. The caller must have escaped and wrapped them.
     pub(super) fn verbatim(&mut self, lines: &[String]) {
         for line in lines {
             self.text.push_str(line);
@@ -136,12 +135,12 @@ impl Page {
         }
     }
 
-    /// An empty line.
+    /// Appends an empty line.
     pub(super) fn gap(&mut self) {
         self.text.push('\n');
     }
 
-    /// The finished page.
+    /// Returns the finished text.
     pub(super) fn finish(self) -> String {
         self.text
     }

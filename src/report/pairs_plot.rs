@@ -35,7 +35,7 @@ pub fn png(found: &Comparison) -> Result<Vec<u8>, DrawError> {
     chart(found).png()
 }
 
-/// One figure of all pairs.
+/// A panel that shows one metric for all pairs of variants.
 struct Panel {
     title: &'static str,
     edges: (i32, i32),

@@ -2,7 +2,7 @@
 
 use crate::world::messages::fact::{Loss, StepPhase};
 
-/// Red, green, blue and opacity in percent.
+/// An RGB colour with an opacity in percent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ink {
     pub(super) rgb: (u8, u8, u8),
@@ -14,7 +14,7 @@ const fn ink(r: u8, g: u8, b: u8) -> Ink {
 }
 
 impl Ink {
-    /// The same colour, lighter by letting the ground through.
+    /// The same colour with another opacity, in percent.
     pub(super) const fn at(self, opacity: u8) -> Ink {
         Ink { opacity, ..self }
     }
@@ -27,20 +27,20 @@ pub(super) const YELLOW: Ink = ink(0xf0, 0xe4, 0x42);
 pub(super) const BLUE: Ink = ink(0x00, 0x72, 0xb2);
 pub(super) const VERMILLION: Ink = ink(0xd5, 0x5e, 0x00);
 pub(super) const PURPLE: Ink = ink(0xcc, 0x79, 0xa7);
-/// The page.
+/// The background of a chart.
 pub(super) const PAPER: Ink = ink(0xff, 0xff, 0xff);
-/// Text.
+/// Primary text.
 pub(super) const TEXT: Ink = ink(0x22, 0x26, 0x2b);
-/// Text of less weight.
+/// Secondary text.
 pub(super) const SOFT: Ink = ink(0x5b, 0x63, 0x6e);
-/// Lines behind the data.
+/// Grid lines.
 pub(super) const GRID: Ink = ink(0xe3, 0xe6, 0xea);
-/// Frames and base lines.
+/// Frames and axis lines.
 pub(super) const RULE: Ink = ink(0xa9, 0xb0, 0xb9);
-/// Ground of a panel.
+/// The background of a panel.
 pub(super) const GROUND: Ink = ink(0xf7, 0xf8, 0xfa);
 
-/// All phases, in the order of the legend.
+/// All upgrade phases, in the order of the legend.
 pub(super) const PHASES: [StepPhase; 12] = [
     StepPhase::Premarked,
     StepPhase::SurgeWait,
@@ -56,7 +56,7 @@ pub(super) const PHASES: [StepPhase; 12] = [
     StepPhase::Rebalancing,
 ];
 
-/// The colour of a phase: warm while a machine empties, blue while it is replaced, green while it comes back.
+/// The colour of an upgrade phase: warm while a node drains, blue while it is replaced, green while it rejoins.
 pub(super) const fn phase(phase: StepPhase) -> Ink {
     match phase {
         StepPhase::Premarked => ink(0xbb, 0xbb, 0xbb),
@@ -90,7 +90,7 @@ pub(super) const fn phase_is_dark(phase: StepPhase) -> bool {
     }
 }
 
-/// The colour of a cause of loss.
+/// The colour of a cause of request loss.
 pub(super) const fn loss(loss: Loss) -> Ink {
     match loss {
         Loss::Refused => VERMILLION,
@@ -99,14 +99,14 @@ pub(super) const fn loss(loss: Loss) -> Ink {
         Loss::NoEndpoint => BLUE,
         Loss::Overload => ORANGE,
         Loss::StreamDropped => SKY,
-        // Green says that all is well.
+        // Green is not used here, because it signals success.
         Loss::NoTarget => ink(0x88, 0x11, 0x44),
         Loss::ServerError => ink(0x99, 0x44, 0x00),
         Loss::Dns => ink(0x66, 0x66, 0x66),
     }
 }
 
-/// The shade of version `index` of `of`, oldest lightest.
+/// The shade for the Kubernetes version at `index` among `of` versions. The oldest is the lightest.
 pub(super) fn version(index: usize, of: usize) -> Ink {
     let share = |light: u32, dark: u32| {
         let steps = (of.max(2) - 1) as u32;

@@ -1,4 +1,5 @@
-//! The panels of the timeline below its lanes: etcd's margin, the API and its clients, ready pods, lost requests.
+//! The timeline panels below the node lanes: etcd failure tolerance, API availability and clients, ready pods, and
+//! requests.
 
 use super::canvas::{Canvas, Side};
 use super::clients::Clients;
@@ -7,41 +8,43 @@ use super::palette::{self, BLUE, GREEN, ORANGE, RULE, SKY, SOFT, TEXT, VERMILLIO
 use super::series::{Api, LossMark, Ready, Steps};
 use crate::world::messages::fact::Loss;
 
-/// Size of labels, pixels.
+/// Font size of labels, in pixels.
 pub(super) const LABEL: i32 = 14;
-/// Size of axis texts and notes, pixels. Even, as all sizes: plotters rounds half pixels of odd ones apart.
+/// Font size of axis labels and notes, in pixels. All font sizes are even, because plotters rounds the half pixels of
+/// odd sizes inconsistently.
 pub(super) const NOTE: i32 = 12;
-/// Narrowest mark, pixels: what happened must be seen however short it was.
+/// Minimum width of a mark in pixels, so that even the shortest event is visible.
 const NARROWEST: i32 = 2;
-/// Width of a bar of lost requests, pixels.
+/// Width of a histogram bar of lost requests, in pixels.
 const BIN: i32 = 4;
 
-/// The time axis: where seconds stand on the page.
+/// Maps simulated time to x coordinates.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Axis {
-    /// Left edge, pixels.
+    /// Left edge, in pixels.
     pub(super) left: i32,
-    /// Right edge, pixels.
+    /// Right edge, in pixels.
     pub(super) right: i32,
-    /// The moment at the left edge, seconds.
+    /// The time at the left edge, in seconds.
     pub(super) from: f64,
-    /// The moment at the right edge, seconds.
+    /// The time at the right edge, in seconds.
     pub(super) to: f64,
 }
 
 impl Axis {
-    /// The pixel of a moment; moments outside the axis stand at its ends.
+    /// The x coordinate of a time, clamped to the ends of the axis.
     pub(super) fn x(&self, seconds: f64) -> i32 {
         let share = ((seconds - self.from) / (self.to - self.from).max(1e-9)).clamp(0.0, 1.0);
         self.left + (share * f64::from(self.width())).round() as i32
     }
 
-    /// Pixels from end to end.
+    /// The length of the axis, in pixels.
     pub(super) const fn width(&self) -> i32 {
         self.right - self.left
     }
 
-    /// Left edge and width of a stretch, at least `narrowest` wide and inside the axis; `None` if it lies outside.
+    /// The left edge and width of a time interval, at least `narrowest` pixels wide and clipped to the axis. `None` if
+    /// the interval is outside the axis.
     pub(super) fn stretch(&self, (from, to): (f64, f64), narrowest: i32) -> Option<(i32, i32)> {
         if to < self.from || from > self.to {
             return None;
@@ -51,19 +54,19 @@ impl Axis {
         Some((start.min(self.right - width).max(self.left), width.min(self.width())))
     }
 
-    /// The stretches of a step series, each with its value.
+    /// Splits a step function into time intervals, each with its value.
     fn pieces<T: Copy>(&self, steps: &Steps<T>) -> Vec<((f64, f64), T)> {
         let ends = steps.iter().skip(1).map(|&(at, _)| at).chain([self.to]);
         steps.iter().zip(ends).map(|(&(at, value), end)| ((at, end), value)).collect()
     }
 }
 
-/// A panel's place.
+/// The vertical position and size of a panel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place {
-    /// Top edge, pixels.
+    /// Top edge, in pixels.
     pub(super) top: i32,
-    /// Height, pixels.
+    /// Height, in pixels.
     pub(super) height: i32,
 }
 
@@ -76,9 +79,9 @@ impl Place {
     }
 }
 
-/// The panel's name and, in a second line, what it comes to, left of the axis.
+/// Draws a panel's name, with a summary below it, to the left of the axis.
 pub(super) fn labels(canvas: &mut Canvas, axis: &Axis, place: Place, name: &str, note: &str) {
-    /// Room for the numbers of the vertical axis.
+    /// Pixels reserved for the tick labels of the vertical axis.
     const NUMBERS: i32 = 40;
     let x = axis.left - NUMBERS;
     let room = x - 8;
@@ -95,7 +98,7 @@ fn number(canvas: &mut Canvas, axis: &Axis, y: i32, text: &str) {
     canvas.text((axis.left - 6, y), text, NOTE, SOFT, Side::End);
 }
 
-/// etcd's voters beyond a majority: a band above zero, a thin warning line at zero, hatched red below.
+/// Draws etcd's failure tolerance: a band while positive, a thin warning line at zero, and red hatching without quorum.
 pub(super) fn etcd(canvas: &mut Canvas, axis: &Axis, place: Place, steps: &Steps<i64>) {
     if steps.is_empty() {
         labels(canvas, axis, place, "etcd", "not observed");
@@ -141,7 +144,7 @@ fn etcd_note(axis: &Axis, steps: &Steps<i64>) -> String {
     }
 }
 
-/// How the API answers: calm, hatched where some requests fail, solid where all do.
+/// Draws API availability: green while all requests succeed, hatched while some fail, and solid red while all fail.
 pub(super) fn api(canvas: &mut Canvas, axis: &Axis, place: Place, steps: &Steps<Api>) {
     let pieces = axis.pieces(steps);
     let gone: f64 = pieces.iter().filter(|(_, api)| *api == Api::None).map(|((from, to), _)| to - from).sum();
@@ -152,7 +155,7 @@ pub(super) fn api(canvas: &mut Canvas, axis: &Axis, place: Place, steps: &Steps<
     };
     labels(canvas, axis, place, "API server", &note);
     let mut ordered = pieces;
-    // What is worse is drawn later, so that a short outage is not painted over.
+    // Draw worse states last, so that a short outage is not painted over.
     ordered.sort_by_key(|&(_, api)| api);
     for (stretch, api) in ordered {
         let Some((x, w)) = axis.stretch(stretch, if api == Api::All { 1 } else { NARROWEST }) else { continue };
@@ -168,10 +171,10 @@ pub(super) fn api(canvas: &mut Canvas, axis: &Axis, place: Place, steps: &Steps<
     }
 }
 
-/// Height of a row of clients, pixels.
+/// Height of the row for one kind of API client, in pixels.
 pub(super) const CLIENT_ROW: i32 = 14;
 
-/// The API's standing clients, a thin row for each kind: the part of them that is cut off comes down from the top.
+/// Draws a thin row for each kind of API client, filled from the top by the fraction that has lost API access.
 pub(super) fn clients(canvas: &mut Canvas, axis: &Axis, place: Place, kinds: &[Clients]) {
     for (row, kind) in kinds.iter().enumerate() {
         let top = place.top + row as i32 * CLIENT_ROW;
@@ -192,7 +195,7 @@ pub(super) fn clients(canvas: &mut Canvas, axis: &Axis, place: Place, kinds: &[C
     }
 }
 
-/// One app's ready pods over time.
+/// Draws a workload's ready pods over time.
 pub(super) fn ready(canvas: &mut Canvas, axis: &Axis, place: Place, app: &Ready) {
     let note = format!("minimum {} of {}", app.fewest, app.most);
     labels(canvas, axis, place, &format!("{}: ready pods", app.app), &note);
@@ -200,7 +203,8 @@ pub(super) fn ready(canvas: &mut Canvas, axis: &Axis, place: Place, app: &Ready)
     let y = |pods: i64| place.bottom() - (i64::from(place.height - 3) * pods / most) as i32;
     let mut line = Vec::new();
     for (stretch, pods) in axis.pieces(&app.steps) {
-        // No app at all must be seen however short it was; other stretches must not overlap, or they look darker.
+        // Time with no ready pods must be visible however short it is. Other intervals must not overlap, or they look
+        // darker.
         let Some((x, w)) = axis.stretch(stretch, if pods == 0 { NARROWEST } else { 0 }) else { continue };
         let ink = if pods == 0 { VERMILLION } else { SKY.at(45) };
         let top = y(pods).min(place.bottom() - 2);
@@ -214,21 +218,21 @@ pub(super) fn ready(canvas: &mut Canvas, axis: &Axis, place: Place, app: &Ready)
     number(canvas, axis, place.bottom() - 5, "0");
 }
 
-/// What users ask for and lose.
+/// The data of the requests panel.
 pub(super) struct Asked<'a> {
-    /// Requests a second, from each moment on.
+    /// Requests per second over time.
     pub(super) rates: &'a Steps<f64>,
     /// Lost requests.
     pub(super) marks: &'a [LossMark],
-    /// When some could have been lost.
+    /// The intervals in which requests were at risk of being dropped.
     pub(super) exposed: &'a [(f64, f64)],
 }
 
-/// Requests a second by outcome, on a logarithmic axis, so that one lost of thousands is seen; and below them when some
-/// could have been lost.
+/// Draws requests per second by outcome, with a strip below for the time at risk. The axis is logarithmic, so that one
+/// lost request among thousands is visible.
 pub(super) fn requests(canvas: &mut Canvas, axis: &Axis, place: Place, asked: &Asked<'_>) {
     let (marks, exposed) = (asked.marks, asked.exposed);
-    /// Height of the strip of exposure, pixels.
+    /// Height of the strip that shows the time at risk, in pixels.
     const STRIP: i32 = 8;
     let bars = Place { top: place.top, height: place.height - STRIP - 4 };
     let total: u64 = marks.iter().map(|mark| mark.count).sum();
@@ -249,7 +253,7 @@ pub(super) fn requests(canvas: &mut Canvas, axis: &Axis, place: Place, asked: &A
     }
     number(canvas, axis, bars.top + 5, &count(top.round() as u64));
     number(canvas, axis, bars.bottom() - 5, "0");
-    // The scale is logarithmic, so that few losses are seen; without a number between, they would pass for half of all.
+    // Label the middle of the logarithmic axis. Otherwise a few losses would look like half of all requests.
     let powers = (0..10).map(|power| 10_u64.pow(power));
     let middle = powers.min_by_key(|rate| (up(*rate as f64) - bars.height / 2).abs()).unwrap_or(1);
     if (16..=bars.height - 16).contains(&up(middle as f64)) {
@@ -280,7 +284,7 @@ pub(super) fn requests(canvas: &mut Canvas, axis: &Axis, place: Place, asked: &A
     }
 }
 
-/// Lost requests by bar and cause; those of a longer stretch are spread evenly over it.
+/// Counts lost requests by histogram bar and cause. Losses that span several bars are spread evenly over them.
 fn binned(axis: &Axis, marks: &[LossMark]) -> Vec<[f64; Loss::ALL.len()]> {
     let mut bins = vec![[0.0; Loss::ALL.len()]; (axis.width() / BIN).max(1) as usize];
     let last = bins.len() - 1;

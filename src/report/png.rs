@@ -1,19 +1,19 @@
-//! A PNG encoder for drawings: no dependency whose next version could change a byte of a picture.
+//! A minimal PNG encoder, so that no dependency update can change the bytes of a chart.
 //!
-//! PNG (RFC 2083, W3C PNG) with every row filtered by `Up`, which turns flat areas into zeros, and DEFLATE (RFC 1951)
-//! with the fixed codes and matches at the distances where a drawing repeats: one byte and one pixel back.
+//! PNG (RFC 2083, W3C PNG) with the `Up` filter on every row, which turns flat areas into zeros. DEFLATE (RFC 1951)
+//! uses the fixed Huffman codes and looks for matches only one byte and one pixel back, where charts repeat.
 
-/// The picture of `width` by `height` pixels, three bytes each (red, green, blue), as PNG.
+/// Encodes an image of `width` by `height` RGB pixels, three bytes each, as PNG.
 ///
 /// # Panics
-/// If there are not that many pixels.
+/// If the length of `rgb` does not match the dimensions.
 pub(super) fn encode(rgb: &[u8], width: u32, height: u32) -> Vec<u8> {
     assert_eq!(rgb.len(), width as usize * height as usize * 3, "the image buffer does not have three bytes per pixel");
     let mut file = b"\x89PNG\r\n\x1a\n".to_vec();
     let mut header = Vec::with_capacity(13);
     header.extend(width.to_be_bytes());
     header.extend(height.to_be_bytes());
-    // Eight bits a channel, RGB; the only compression, filter set and no interlacing.
+    // Eight bits per channel, RGB, the standard compression and filter methods, no interlacing.
     header.extend([8, 2, 0, 0, 0]);
     chunk(&mut file, b"IHDR", &header);
     chunk(&mut file, b"IDAT", &zlib(&filtered(rgb, width as usize * 3)));
@@ -30,7 +30,7 @@ fn chunk(file: &mut Vec<u8>, kind: &[u8; 4], data: &[u8]) {
     file.extend(sum.to_be_bytes());
 }
 
-/// Each row after its filter type, 2: the difference to the row above.
+/// Applies PNG's `Up` filter: each row becomes the filter type, 2, followed by its difference from the row above.
 fn filtered(rgb: &[u8], row: usize) -> Vec<u8> {
     let mut out = Vec::with_capacity(rgb.len() + rgb.len() / row.max(1) + 1);
     let blank = vec![0; row];
@@ -45,7 +45,7 @@ fn filtered(rgb: &[u8], row: usize) -> Vec<u8> {
 
 fn zlib(data: &[u8]) -> Vec<u8> {
     let mut bits = Bits { out: vec![0x78, 0x01], held: 0, count: 0 };
-    // One last block with the fixed codes.
+    // A single, final block that uses the fixed Huffman codes.
     bits.put(0b011, 3);
     let mut at = 0;
     while at < data.len() {
@@ -66,12 +66,12 @@ fn zlib(data: &[u8]) -> Vec<u8> {
     out
 }
 
-/// DEFLATE knows no shorter match.
+/// The shortest match that DEFLATE can encode.
 const SHORTEST: usize = 3;
-/// And no longer one.
+/// The longest match that DEFLATE can encode.
 const LONGEST: usize = 258;
 
-/// The longer match of those one byte and one pixel back; the nearer of equal ones.
+/// The length and distance of the longer match one byte or one pixel back. The nearer match wins a tie.
 fn longest_match(data: &[u8], at: usize) -> (usize, usize) {
     let mut best = (0, 1);
     for distance in [1, 3] {
@@ -94,7 +94,7 @@ struct Bits {
 }
 
 impl Bits {
-    /// Bits with the least significant first.
+    /// Writes `count` bits, least significant first.
     fn put(&mut self, value: u32, count: u32) {
         self.held |= u64::from(value) << self.count;
         self.count += count;
@@ -105,12 +105,12 @@ impl Bits {
         }
     }
 
-    /// A Huffman code: most significant bit first.
+    /// Writes a Huffman code, most significant bit first.
     fn code(&mut self, code: u32, count: u32) {
         self.put(code.reverse_bits() >> (32 - count), count);
     }
 
-    /// A literal or length symbol in the fixed code (RFC 1951, 3.2.6).
+    /// Writes a literal or length symbol in the fixed code (RFC 1951, 3.2.6).
     fn literal(&mut self, symbol: u32) {
         match symbol {
             0..144 => self.code(0x30 + symbol, 8),
@@ -120,7 +120,7 @@ impl Bits {
         }
     }
 
-    /// A match length, 3 to 258 (RFC 1951, 3.2.5).
+    /// Writes a match length from 3 to 258 (RFC 1951, 3.2.5).
     fn length(&mut self, length: usize) {
         let over = (length - SHORTEST) as u32;
         match over {
@@ -143,7 +143,7 @@ impl Bits {
     }
 }
 
-/// RFC 1950, 8.2.
+/// The Adler-32 checksum (RFC 1950, 8.2).
 fn adler32(data: &[u8]) -> u32 {
     let (mut a, mut b) = (1_u32, 0_u32);
     for &byte in data {
@@ -153,7 +153,7 @@ fn adler32(data: &[u8]) -> u32 {
     b << 16 | a
 }
 
-/// PNG, annex D.
+/// The CRC-32 of a chunk (PNG, annex D).
 fn crc32(data: &[u8]) -> u32 {
     let mut sum = u32::MAX;
     for &byte in data {
@@ -175,7 +175,7 @@ mod tests {
         assert_eq!(adler32(b"Wikipedia"), 0x11e6_0398);
     }
 
-    /// A plain inflater of the fixed block, to read back what is written.
+    /// Decompresses a single fixed-code block, to verify the encoder.
     fn inflated(zlib: &[u8]) -> Vec<u8> {
         let mut at = 16;
         let mut bit = || {

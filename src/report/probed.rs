@@ -1,4 +1,4 @@
-//! What measuring clients saw, for the page.
+//! The PROBES section of a run's text report: the results of synthetic probes.
 
 use super::figures::{count, counted, length};
 use super::page::Page;
@@ -6,10 +6,10 @@ use super::safe::escaped;
 use crate::sim::Outcome;
 use crate::sim::outcome::ProbeFigures;
 
-/// Targets of one probe shown.
+/// The maximum number of targets that are listed for one synthetic probe.
 const TARGETS: usize = 9;
 
-/// A section on measuring clients, where there are any.
+/// Prints the results of the synthetic probes, if the scenario has any.
 pub(super) fn section(page: &mut Page, outcome: &Outcome) {
     if outcome.probes.is_empty() {
         return;

@@ -1,4 +1,4 @@
-//! A proof for a person at a terminal: the answer and what it is about, the search, the counterexample, the bound.
+//! Terminal report of `prove`: the verdict and its scope, the counterexample, the search and the failure probability.
 
 use super::figures::{count, counted, instant, length, timed};
 use super::finding_list::{self, Listing};
@@ -12,17 +12,17 @@ use crate::prove::report::{Method, Stage};
 use crate::prove::shortcuts::Shortcuts;
 use crate::sim::outcome::Verdict;
 
-/// Kinds of faults shown for each part of the search.
+/// The maximum number of fault kinds that are listed for each stage of the search.
 const KINDS: usize = 6;
-/// Lines of the transcript shown.
+/// The number of lines that are printed from the end of the counterexample's transcript.
 const TRANSCRIPT: usize = 10;
 
-/// The page: at most 80 columns, one line break at the end of each line.
+/// Renders the proof in lines of at most 80 columns. Every line ends with a newline.
 pub fn render(proof: &Proof, style: &Style) -> String {
     render_within(proof, style, COLUMNS)
 }
 
-/// [`render`], with lines of so many columns.
+/// [`render`] for a terminal that is `columns` wide.
 pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     let mut page = Page::within(window(columns), style.color);
     verdict(&mut page, proof);
@@ -53,7 +53,7 @@ pub fn render_within(proof: &Proof, style: &Style, columns: usize) -> String {
     page.finish()
 }
 
-/// What to do: what was tried and helps, or else what this kind of answer calls for.
+/// The next steps: the proof's own tested fixes if it has any, or else general advice for its verdict.
 fn next(proof: &Proof) -> Vec<String> {
     if !proof.next.is_empty() {
         return proof.next.clone();
@@ -93,7 +93,7 @@ fn verdict(page: &mut Page, proof: &Proof) {
         Verdict::Undecided => (Tone::Doubt, "? UNDECIDED: "),
     };
     page.toned(tone, head, &format!("{}, {}", proof.scenario.name, proof.strategy));
-    // The levels say everything about a proof that holds, and the flaws explain one that is refuted.
+    // The summary is redundant for other verdicts: the lines per fault count and the flaws explain them.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
         page.paragraph("  ", &proof.finding);
     }
@@ -189,7 +189,7 @@ fn told(stage: &Stage, proof: &Proof) -> String {
             let decided = match stage.decision {
                 Some("below") => format!("the failure rate is below {}", proof.scope.bound),
                 Some(_) => format!("the failure rate is above {}", proof.scope.bound),
-                // One failing run is the answer; a rate is asked for by faults an hour.
+                // One failing run refutes the plan. A failure rate is estimated only with `--faults-per-hour`.
                 None if tally.refuted > 0 => {
                     "the upgrade plan is refuted; its failure rate was not estimated".to_owned()
                 }
@@ -231,7 +231,8 @@ fn told(stage: &Stage, proof: &Proof) -> String {
     }
 }
 
-/// What the faults that were drawn at random say of the shortcuts.
+/// Describes how the random cross-check compares with the search's shortcuts: stopping at recovery and skipping
+/// equivalent faults.
 fn sample(proof: &Proof) -> String {
     let found = Shortcuts::of(&proof.batches);
     let mut told = match (found.both_ways, found.refuted_to_the_end, found.refuted_until_over) {
@@ -254,7 +255,7 @@ fn sample(proof: &Proof) -> String {
     told + if missed { "; --all may find more failures" } else { "" }
 }
 
-/// What was found with pairs of faults, of so many first ones.
+/// Summarizes the search over pairs of faults, which covered `firsts` choices of the first fault.
 fn pairs_told(stage: &Stage, proof: &Proof, firsts: u64, refuted: &str) -> String {
     let tally = &stage.tally;
     let before = count(stage.placements_before.unwrap_or_default());
@@ -282,7 +283,7 @@ fn pairs_told(stage: &Stage, proof: &Proof, firsts: u64, refuted: &str) -> Strin
     )
 }
 
-/// How likely a run is to fail, by number of faults.
+/// Prints the probability that an upgrade fails, by number of faults.
 fn weighed(page: &mut Page, proof: &Proof) {
     let Some(weighed) = &proof.weighed else { return };
     let percent = |share: f64| format!("{:.3}%", share * 100.0);
@@ -307,7 +308,7 @@ fn objectives(page: &mut Page, proof: &Proof) {
     }
 }
 
-/// What faults cost on an ordinary day, and what the upgrade adds.
+/// Prints the time at risk that each fault causes without an upgrade and during the upgrade.
 fn quiet_day(page: &mut Page, proof: &Proof) {
     if proof.quiet_day.is_empty() {
         return;

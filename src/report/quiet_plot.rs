@@ -1,4 +1,4 @@
-//! What faults cost on an ordinary day, and what in the upgrade: two bars for each kind.
+//! Bar chart of the time at risk that each kind of fault causes, without an upgrade and during the upgrade.
 
 pub use super::canvas::DrawError;
 use super::canvas::{Canvas, Side, cut_to};
@@ -9,27 +9,27 @@ use super::panels::{LABEL, NOTE};
 use crate::prove::Proof;
 use crate::prove::report::QuietDay;
 
-/// Width of the page, where its bars begin, and where the longest ends; pixels.
+/// The image width, the left edge of the bars and the right edge of the longest bar, in pixels.
 const WIDTH: i32 = 1200;
 const LEFT: i32 = 330;
 const RIGHT: i32 = 1040;
 const TOP: i32 = 100;
-/// Height of a kind's row and of a bar; pixels.
+/// The height of a fault kind's row and of one bar, in pixels.
 const ROW: i32 = 44;
 const BAR: i32 = 13;
 
-/// The picture as SVG.
+/// Renders the chart as SVG.
 ///
 /// # Errors
-/// Only by a defect: fonts and target are in memory.
+/// Fails only because of a bug: the fonts and the output are in memory.
 pub fn svg(proof: &Proof) -> Result<String, DrawError> {
     page(proof).svg()
 }
 
-/// The picture as PNG, 1200 pixels wide.
+/// Renders the chart as a PNG that is 1200 pixels wide.
 ///
 /// # Errors
-/// Only by a defect: fonts and target are in memory.
+/// Fails only because of a bug: the fonts and the output are in memory.
 pub fn png(proof: &Proof) -> Result<Vec<u8>, DrawError> {
     page(proof).png()
 }

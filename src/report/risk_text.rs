@@ -1,4 +1,4 @@
-//! The levels, flaws and residual risks of a proof, as text.
+//! Text for a proof's verdict at each number of faults, its flaws and its residual risks.
 
 use super::figures::{count, counted, length, listed};
 use super::page::{Page, Tone};
@@ -13,7 +13,7 @@ const FLAWS_DESCRIBED: usize = 4;
 const LISTED: usize = 12;
 /// The most fault kinds that are named for one flaw.
 const KINDS_NAMED: usize = 4;
-/// Chances from here up are percentages.
+/// Probabilities from this value up are printed as percentages, and lower ones as `1 in N`.
 const COMMON: f64 = 0.01;
 
 /// A number of faults as a label.
@@ -21,7 +21,7 @@ pub(super) fn faults(number: u32) -> String {
     if number == 0 { "no fault".to_owned() } else { counted(u64::from(number), "fault") }
 }
 
-/// A level's answer with its number of runs.
+/// The summary of the result for one number of faults, with its number of runs.
 pub(super) fn answer(level: &Level) -> String {
     match level.verdict {
         Some(_) => format!("{} ({})", level.summary, counted(level.runs, "run")),

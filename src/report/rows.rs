@@ -1,4 +1,4 @@
-//! Lanes as rows of the timeline: one machine a row, or, where there are too many, one pool.
+//! Draws the timeline's lanes: one row for each node, or one area chart for each node pool if there are too many nodes.
 
 use super::canvas::{Canvas, Side, cut_to, text_width};
 use super::lanes::Lane;
@@ -7,16 +7,16 @@ use super::panels::{Axis, NOTE, Place, labels};
 use crate::base::Version;
 use crate::world::messages::fact::StepPhase;
 
-/// Least height of a row, pixels.
+/// Minimum height of a row, in pixels.
 pub(super) const LEAST: i32 = 16;
-/// Most height of a row, pixels.
+/// Maximum height of a row, in pixels.
 pub(super) const MOST: i32 = 36;
-/// Least width of a phase, pixels.
+/// Minimum width of an upgrade phase, in pixels.
 const NARROWEST: i32 = 1;
 /// Upper bound on the floating-point error in a sum of node counts.
 const ROUNDING: f64 = 1e-6;
 
-/// One row for each lane.
+/// Draws one row for each lane.
 pub(super) fn machines(canvas: &mut Canvas, axis: &Axis, place: Place, lanes: &[Lane], versions: &[Version]) {
     let step = place.height / (lanes.len() as i32).max(1);
     for (index, lane) in lanes.iter().enumerate() {
@@ -40,7 +40,7 @@ fn machine(canvas: &mut Canvas, axis: &Axis, row: Place, lane: &Lane, versions: 
             canvas.fill(x, row.top + row.height - 3, w, 3, TEXT);
         }
     }
-    // Phases leave a rim of the machine's own colour, so that its life and readiness stay visible below them.
+    // Phases leave a strip at the bottom uncovered, so that the node's version and readiness stay visible.
     let rim = (row.height / 7).clamp(1, 4);
     for &(stretch, phase) in &lane.phases {
         if let Some((x, w)) = axis.stretch(stretch, NARROWEST) {
@@ -51,7 +51,7 @@ fn machine(canvas: &mut Canvas, axis: &Axis, row: Place, lane: &Lane, versions: 
     version_names(canvas, axis, row, lane);
 }
 
-/// The names of those phases that are wide enough.
+/// Labels the upgrade phases that are wide enough for their name.
 fn phase_names(canvas: &mut Canvas, axis: &Axis, row: Place, rim: i32, lane: &Lane) {
     for &(stretch, phase) in &lane.phases {
         let Some((x, w)) = axis.stretch(stretch, NARROWEST) else { continue };
@@ -62,7 +62,7 @@ fn phase_names(canvas: &mut Canvas, axis: &Axis, row: Place, rim: i32, lane: &La
     }
 }
 
-/// The version of each life, in its longest part without a phase.
+/// Labels each instance with its Kubernetes version, in its longest interval without an upgrade phase.
 fn version_names(canvas: &mut Canvas, axis: &Axis, row: Place, lane: &Lane) {
     if row.height < LEAST - 2 {
         return;
@@ -88,7 +88,7 @@ fn version_names(canvas: &mut Canvas, axis: &Axis, row: Place, lane: &Lane) {
     }
 }
 
-/// The shade of a version among all of the run.
+/// The shade of a Kubernetes version among all versions in the run.
 pub(super) fn shade(version: Version, versions: &[Version]) -> palette::Ink {
     let index = versions.iter().position(|&other| other == version).unwrap_or_default();
     palette::version(index, versions.len())
@@ -96,7 +96,7 @@ pub(super) fn shade(version: Version, versions: &[Version]) -> palette::Ink {
 
 /// Draws a node pool as areas: above, the Ready nodes by version and the other nodes; below, the nodes in each phase.
 pub(super) fn pool(canvas: &mut Canvas, axis: &Axis, place: Place, name: &str, lanes: &[&Lane], versions: &[Version]) {
-    /// Width of a column, pixels; counts are means over its time.
+    /// Width of a column, in pixels. Each column shows the mean count over its time interval.
     const COLUMN: i32 = 3;
     let bins = (axis.width() / COLUMN).max(1);
     let seconds = (axis.to - axis.from) / f64::from(bins);
@@ -127,7 +127,7 @@ pub(super) fn pool(canvas: &mut Canvas, axis: &Axis, place: Place, name: &str, l
     by_phase.draw(canvas, axis, below, COLUMN, most, &PHASES.map(palette::phase));
 }
 
-/// Mean counts by column and series.
+/// Mean node counts by column and series, for a stacked area chart.
 struct Grid {
     series: usize,
     cells: Vec<f64>,
@@ -138,7 +138,7 @@ impl Grid {
         Grid { series: series.max(1), cells: vec![0.0; columns.max(1) as usize * series.max(1)] }
     }
 
-    /// Adds one machine for a stretch of time.
+    /// Counts one node in `series` from `from` to `to`. Each column spans `seconds`.
     fn add(&mut self, axis: &Axis, seconds: f64, (from, to): (f64, f64), series: usize) {
         let columns = self.cells.len() / self.series;
         let first = (((from - axis.from) / seconds).max(0.0) as usize).min(columns);
@@ -154,7 +154,7 @@ impl Grid {
         self.cells.chunks(self.series).map(|column| column.iter().sum::<f64>()).fold(0.0, f64::max)
     }
 
-    /// Stacked areas; equal neighbours become one rectangle.
+    /// Draws the stacked areas, merging adjacent columns of equal shape into one rectangle.
     fn draw(&self, canvas: &mut Canvas, axis: &Axis, place: Place, width: i32, most: f64, inks: &[palette::Ink]) {
         let bottom = place.top + place.height;
         canvas.fill(axis.left, place.top, axis.width(), place.height, palette::GROUND);
@@ -189,7 +189,7 @@ impl Grid {
     }
 }
 
-/// The phases that occur, in the order of the legend.
+/// The upgrade phases that occur in the lanes, in the order of the legend.
 pub(super) fn phases_used(lanes: &[Lane]) -> Vec<StepPhase> {
     let used = |phase: &StepPhase| lanes.iter().any(|lane| lane.phases.iter().any(|(_, other)| other == phase));
     PHASES.into_iter().filter(used).collect()

@@ -1,16 +1,16 @@
-//! Text from a scenario, made safe and made to fit: escaped, cut, wrapped, measured in terminal columns.
+//! Escapes, truncates, wraps and measures untrusted text for terminals and charts.
 
 pub use crate::config::escaped;
 
-/// Text for a picture: escaped, and without what XML 1.0 forbids (U+FFFE and U+FFFF).
+/// Escapes text for a chart, and replaces the characters that XML 1.0 forbids (U+FFFE and U+FFFF).
 pub fn drawable(text: &str) -> String {
     escaped(text).chars().map(|c| if matches!(c, '\u{fffe}' | '\u{ffff}') { '\u{fffd}' } else { c }).collect()
 }
 
-/// Columns a terminal gives to the character: two for East Asian wide ones and pictographs, else one.
+/// A character's width in terminal columns: two for East Asian wide characters and pictographs, otherwise one.
 ///
-/// The ranges are the large blocks of class W in Unicode's EastAsianWidth.txt; combining marks count one, which
-/// errs towards shorter lines.
+/// The ranges are the large blocks of class W in Unicode's EastAsianWidth.txt. Combining marks count as one, which errs
+/// towards shorter lines.
 pub const fn width(c: char) -> usize {
     match c as u32 {
         0x1100..=0x115f
@@ -63,12 +63,12 @@ pub const fn width(c: char) -> usize {
     }
 }
 
-/// Columns of the text.
+/// The width of the text in terminal columns.
 pub fn columns(text: &str) -> usize {
     text.chars().map(width).sum()
 }
 
-/// The text, escaped and cut to at most `room` columns; a cut shows as `…`.
+/// Escapes the text and truncates it to `room` columns, ending it with `…` if it was cut.
 pub fn fit(text: &str, room: usize) -> String {
     let safe = escaped(text);
     if columns(&safe) <= room {
@@ -89,7 +89,7 @@ pub fn fit(text: &str, room: usize) -> String {
     cut
 }
 
-/// [`fit`], filled up with spaces on the right to exactly `room` columns.
+/// Like [`fit`], but pads the text with spaces on the right to exactly `room` columns.
 pub fn padded(text: &str, room: usize) -> String {
     let mut cut = fit(text, room);
     let used = columns(&cut);
@@ -97,8 +97,8 @@ pub fn padded(text: &str, room: usize) -> String {
     cut
 }
 
-/// The text, escaped and broken at spaces into lines of at most `room` columns (at least one); a word longer than
-/// a line is broken too.
+/// Escapes the text and wraps it at spaces into one or more lines of at most `room` columns. A word that is longer than
+/// a line is split.
 pub fn wrapped(text: &str, room: usize) -> Vec<String> {
     let room = room.max(8);
     let safe = escaped(text);
@@ -127,15 +127,15 @@ pub fn wrapped(text: &str, room: usize) -> Vec<String> {
     lines
 }
 
-/// Columns by which a line goes on further in than it began.
+/// The extra indentation of continuation lines, in columns.
 const HANGING: usize = 4;
 
-/// One line, escaped, its spaces kept; where it is longer than `room` columns it goes on in lines that are indented by
-/// `HANGING` more.
+/// Escapes one line and preserves its spacing. If it is wider than `room` columns, wraps it with a hanging indent of
+/// `HANGING` columns.
 pub fn broken(text: &str, room: usize) -> Vec<String> {
     let safe = escaped(text);
     let (safe, words) = (safe.trim_end_matches(' '), safe.trim_matches(' '));
-    // Half of each line is left for words, however far in they stand.
+    // Indentation takes at most half of the line.
     let margin = (safe.len() - words.len()).min(room / 2);
     let hanging = (margin + HANGING).min(room / 2);
     let (mut lines, mut indent, mut rest) = (Vec::new(), margin, words);
@@ -149,7 +149,7 @@ pub fn broken(text: &str, room: usize) -> Vec<String> {
     lines
 }
 
-/// Bytes of the text that fill at most `room` columns.
+/// The length in bytes of the longest prefix that fits in `room` columns.
 fn within(text: &str, room: usize) -> usize {
     let mut used = 0;
     let over = text.char_indices().find(|(_, c)| {

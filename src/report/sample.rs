@@ -1,4 +1,5 @@
-//! Runs made up for tests: one at the book's size, one of 500 nodes. Their figures are plausible, not simulated.
+//! Test fixtures: synthetic runs of a six-node cluster and a 500-node cluster. The numbers are plausible but not
+//! simulated.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use crate::world::store::NodeReady;
 const OLD: Version = Version::new(1, 14, 10);
 const NEW: Version = Version::new(1, 15, 7);
 
-/// A unit's phases with their lengths in seconds.
+/// The upgrade phases of a control-plane node and of a worker, with their durations in seconds.
 const MASTER: [(&str, f64); 6] =
     [("cordoned", 1.0), ("draining", 8.0), ("transition", 46.0), ("booting", 118.0), ("joining", 64.0), ("gate", 34.0)];
 const WORKER: [(&str, f64); 7] = [
@@ -26,7 +27,7 @@ const WORKER: [(&str, f64); 7] = [
     ("gate", 21.0),
 ];
 
-/// Start of each unit of the book's cluster, seconds.
+/// When the upgrade of each node of the six-node cluster starts, in seconds.
 const STARTS: [f64; 6] = [30.0, 331.0, 632.0, 934.0, 1247.0, 1560.0];
 
 fn steps(unit: &str, start: f64, phases: &[(&str, f64)]) -> Vec<Step> {
@@ -46,7 +47,7 @@ fn book_steps() -> Vec<Step> {
     labels.iter().enumerate().flat_map(unit).collect()
 }
 
-/// A run in which all went well.
+/// The outcome of an upgrade that completes without losing requests.
 pub(super) fn holds() -> Outcome {
     let sent = 1_204_331;
     Outcome {
@@ -114,7 +115,7 @@ pub(super) fn holds() -> Outcome {
     }
 }
 
-/// The same plan without a preStop.
+/// The outcome of the same upgrade without a preStop hook, which loses requests.
 pub(super) fn refuted() -> Outcome {
     let mut outcome = holds();
     let by_cause = BTreeMap::from([("refused".to_owned(), 38), ("reset".to_owned(), 3)]);
@@ -147,7 +148,7 @@ pub(super) fn refuted() -> Outcome {
     outcome
 }
 
-/// A drain that a budget blocks for ever.
+/// The outcome of an upgrade whose drain is blocked forever by a PodDisruptionBudget.
 pub(super) fn stalled() -> Outcome {
     let mut outcome = holds();
     outcome.verdict = Verdict::Refuted;
@@ -167,7 +168,7 @@ pub(super) fn stalled() -> Outcome {
     outcome
 }
 
-/// A trace under construction.
+/// Builds a synthetic trace.
 struct Sketch {
     trace: Trace,
 }
@@ -190,7 +191,7 @@ impl Sketch {
         self.trace.names.pods.push(label)
     }
 
-    /// A machine goes and its successor comes; times of the phases in seconds.
+    /// Records the replacement of a node. `start` and the phase durations are in seconds.
     fn replace(&mut self, old: NodeId, start: f64, phases: &[(&str, f64)]) {
         let end = |name: &str| {
             let at = phases.iter().position(|&(phase, _)| phase == name).unwrap_or_default();
@@ -217,7 +218,7 @@ impl Sketch {
         }
     }
 
-    /// A pod is evicted and another takes its place.
+    /// Records the eviction of a pod and the start of its replacement.
     fn move_pod(&mut self, old: PodId, at: f64) {
         let app = self.trace.names.app_of[old];
         let new = self.pod(app, self.trace.names.pods.len());
@@ -278,17 +279,17 @@ fn lose(sketch: &mut Sketch, group: GroupId, pod: PodId, at: f64, loss: Loss, co
     sketch.at(at + 1.2, Fact::Exposed { group, pod, loss, lasting: Span::millis(1_200) });
 }
 
-/// Three masters and three nodes, replaced one after another; nothing lost.
+/// The trace of three control-plane nodes and three workers that are replaced one at a time without request loss.
 pub(super) fn book_trace() -> Trace {
     book(false)
 }
 
-/// The same, with losses, and with etcd's quorum broken for a while.
+/// Like `book_trace`, but with lost requests and a temporary loss of etcd quorum.
 pub(super) fn lossy_trace() -> Trace {
     book(true)
 }
 
-/// Three masters and 500 nodes in two pools, five nodes at a time, and its outcome.
+/// The outcome and trace of upgrading three control-plane nodes and 500 workers in two pools, five workers at a time.
 pub(super) fn fleet() -> (Outcome, Trace) {
     let mut sketch = Sketch { trace: Trace { masters: 3, ..Trace::default() } };
     let mut outcome = refuted();

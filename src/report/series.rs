@@ -1,4 +1,5 @@
-//! What a drawing shows over time, read from the facts of a run: etcd's margin, ready pods, API, losses.
+//! Extracts the time series for charts from a trace: etcd failure tolerance, ready pods, API availability and request
+//! loss.
 
 use std::collections::BTreeMap;
 
@@ -7,59 +8,60 @@ use crate::observe::trace::Trace;
 use crate::world::ids::{AppId, GroupId, PodId};
 use crate::world::messages::fact::{Fact, Loss};
 
-/// A value that holds from a moment, in seconds, until the next.
+/// A step function: each value holds from its time, in seconds, until the next entry.
 pub(super) type Steps<T> = Vec<(f64, T)>;
 
-/// How the API answers new requests.
+/// The availability of the Kubernetes API for new requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Api {
-    /// All of them.
+    /// Every API server in rotation responds.
     All,
-    /// Some servers in rotation do not answer.
+    /// Some API servers in rotation do not respond.
     Some,
-    /// None answers.
+    /// No API server responds.
     None,
 }
 
-/// Requests a second that users send, from each moment on.
+/// The clients' total request rate over time, in requests per second.
 pub(super) fn rates(trace: &Trace) -> Steps<f64> {
     trace.rates.iter().map(|(at, rate)| (at.secs_f64(), rate.micros() as f64 / 1e6)).collect()
 }
 
-/// Lost requests of one cause.
+/// A batch of requests that were lost for the same cause.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct LossMark {
-    /// When the first of them was sent, seconds.
+    /// When the first request was sent, in seconds.
     pub(super) from: f64,
-    /// When the last of them was lost, seconds.
+    /// When the last request was lost, in seconds.
     pub(super) to: f64,
-    /// Why.
+    /// The cause of the loss.
     pub(super) loss: Loss,
-    /// How many.
+    /// The number of lost requests.
     pub(super) count: u64,
 }
 
-/// An app's pods that are Ready and not on their way out, over time.
+/// The number of a workload's pods that are Ready and not terminating, over time.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Ready {
-    /// The app's name.
+    /// The workload's name.
     pub(super) app: String,
-    /// How many, from when on.
+    /// The count after each change.
     pub(super) steps: Steps<i64>,
-    /// The most.
+    /// The highest count.
     pub(super) most: i64,
-    /// The fewest from `since` on.
+    /// The lowest count from the `since` time on.
     pub(super) fewest: i64,
 }
 
-/// Voters up beyond a majority. Empty where nothing was observed.
+/// etcd's failure tolerance over time: the voting members that are up, minus the quorum. Empty if the trace has no
+/// quorum events.
 pub(super) fn etcd_margin(trace: &Trace) -> Steps<i64> {
     let margin = |up: u32, voters: u32| i64::from(up) - i64::from(voters / 2 + 1);
     let mut steps: Steps<i64> = Vec::new();
     for record in &trace.records {
         let Fact::QuorumIs { up, voters } = record.fact else { continue };
         if steps.is_empty() && record.at > Time::ZERO {
-            // A run begins in steady state: until the first word of it, all voters were up.
+            // A run starts in a steady state, so all voting members were up before the first quorum event.
             steps.push((0.0, margin(voters, voters)));
         }
         push(&mut steps, record.at, margin(up, voters));
@@ -67,7 +69,7 @@ pub(super) fn etcd_margin(trace: &Trace) -> Steps<i64> {
     steps
 }
 
-/// How the API answered. Empty where nothing was observed.
+/// API availability over time. Empty if the trace has no API availability events.
 pub(super) fn api(trace: &Trace) -> Steps<Api> {
     let mut steps: Steps<Api> = Vec::new();
     for record in &trace.records {
@@ -85,7 +87,7 @@ pub(super) fn api(trace: &Trace) -> Steps<Api> {
     steps
 }
 
-/// The ready pods of each app; `since` is the first moment that counts for the fewest.
+/// The ready pods of each workload over time. The minimum ignores the time before `since`.
 pub(super) fn ready(trace: &Trace, since: f64) -> Vec<Ready> {
     let names = &trace.names;
     let mut is_ready = ready_at_start(trace);
@@ -114,7 +116,7 @@ pub(super) fn ready(trace: &Trace, since: f64) -> Vec<Ready> {
     steps.into_iter().enumerate().map(summed).collect()
 }
 
-/// Whether each pod is there and ready from the start: no fact says that it was created or became ready later.
+/// Whether each pod is Ready at the start of the run, inferred from its first trace event.
 pub(super) fn ready_at_start(trace: &Trace) -> Vec<bool> {
     let mut first: Vec<Option<bool>> = vec![None; trace.names.pods.len()];
     for record in &trace.records {
@@ -131,7 +133,7 @@ pub(super) fn ready_at_start(trace: &Trace) -> Vec<bool> {
     first.into_iter().map(|first| first.unwrap_or(true)).collect()
 }
 
-/// What a fact says of a pod's readiness; a pod on its way out is never ready again.
+/// The pod and its new readiness, if the trace event changes it. A terminating pod never counts as ready again.
 fn readiness(fact: Fact, deleting: &mut [bool]) -> Option<(PodId, bool)> {
     if let Fact::PodDeleting { pod } | Fact::PodGone { pod } = fact {
         if let Some(deleting) = deleting.get_mut(pod.index()) {
@@ -149,7 +151,7 @@ fn fewest_since(steps: &Steps<i64>, since: f64) -> i64 {
     before.into_iter().chain(after).min().unwrap_or_default()
 }
 
-/// Every loss of the run, in order.
+/// All request losses of the run, in time order.
 pub(super) fn losses(trace: &Trace) -> Vec<LossMark> {
     let mark = |record: &crate::observe::trace::Record| {
         let Fact::RequestsLost { loss, count, since, .. } = record.fact else { return None };
@@ -159,7 +161,7 @@ pub(super) fn losses(trace: &Trace) -> Vec<LossMark> {
     trace.records.iter().filter_map(mark).collect()
 }
 
-/// The times at which some request could have been lost, merged and in order, seconds.
+/// The intervals in which requests were at risk of being dropped, merged and sorted, in seconds.
 pub(super) fn exposures(trace: &Trace) -> Vec<(f64, f64)> {
     let mut open: BTreeMap<(GroupId, Option<PodId>, Loss), Time> = BTreeMap::new();
     let mut spans: Vec<(Time, Time)> = Vec::new();
@@ -186,7 +188,7 @@ pub(super) fn exposures(trace: &Trace) -> Vec<(f64, f64)> {
     merged.into_iter().map(|(from, to)| (from.secs_f64(), to.secs_f64())).collect()
 }
 
-/// Adds a step; one at the same moment replaces the last, one with the same value is none.
+/// Appends a step. It replaces a step with the same time, and is skipped if the value is unchanged.
 fn push<T: PartialEq>(steps: &mut Steps<T>, at: Time, value: T) {
     let at = at.secs_f64();
     if steps.last().is_some_and(|last| last.0 == at) {

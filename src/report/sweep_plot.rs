@@ -60,14 +60,14 @@ impl Pictures {
         lines.iter_mut().zip(0..).for_each(|(line, place)| line.turn = (place, all));
         (!lines.is_empty()).then(|| Pictures(page(scenario, &lines)))
     }
-    /// As SVG.
+    /// Renders the chart as SVG.
     ///
     /// # Errors
     /// Only because of a bug: the fonts and the output are in memory.
     pub fn svg(&self) -> Result<String, DrawError> {
         self.0.svg()
     }
-    /// As PNG, 1200 pixels wide.
+    /// Renders the chart as a PNG that is 1200 pixels wide.
     ///
     /// # Errors
     /// Only because of a bug: the fonts and the output are in memory.

@@ -1,4 +1,4 @@
-//! An outcome for a person at a terminal: what came out, what was lost and why, how it went, what to do next.
+//! Terminal report of a run: the verdict, lost requests and their causes, the course of the upgrade, and next steps.
 
 use super::bars::{self, LETTERS};
 use super::figures::{clock, counted, instant, length};
@@ -12,39 +12,39 @@ use crate::scenario::assumed::Topic;
 use crate::sim::Outcome;
 use crate::sim::outcome::{ApiFigures, UpgradeResult, Verdict};
 
-/// How the page looks.
+/// Options for a text report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Style {
-    /// With colour. Never needed to understand the page.
+    /// Whether to use colour. No report relies on it for meaning.
     pub color: bool,
-    /// The words of the command that makes this page again; empty: one made of the scenario's name.
+    /// The words of the command that reproduces the report. If empty, a command is built from the scenario's name.
     pub command: Vec<String>,
 }
 
-/// Units of the upgrade shown; units that never finished come on top of them.
+/// The number of nodes or groups in the text timeline. Unfinished ones are shown up to twice this number.
 const UNITS: usize = 12;
-/// Lines of the tool's own output shown.
+/// The maximum number of lines of the upgrade tool's output that are printed.
 const REMARKS: usize = 3;
-/// Apps shown.
+/// The maximum number of workloads whose minimum ready pods are printed.
 const APPS: usize = 5;
 
-/// Where the page is read.
+/// The destination of the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Read {
-    /// In a window of so many columns.
+    /// A terminal with this many columns.
     Window(usize),
-    /// In a file beside the scenario's.
+    /// A file in the same folder as the scenario file.
     File,
 }
 
-/// The page: at most 80 columns, one line break at the end of each line, no control character but that (and, with
-/// colour, the escape sequences of the colours).
+/// Renders the report in lines of at most 80 columns. It contains no control characters except newlines and, if
+/// enabled, colour escape sequences.
 pub fn render(outcome: &Outcome, trace: Option<&Trace>, style: &Style) -> String {
     render_for(outcome, trace, style, Read::Window(COLUMNS))
 }
 
-/// [`render`], as wide as the reader's window. The verdict, its reason and the next step come first, so that a screen
-/// of 24 lines holds them.
+/// [`render`] for the given destination. The verdict, its reason and the next step come first, so that they fit on a
+/// screen of 24 lines.
 pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read: Read) -> String {
     let (columns, again) = match read {
         Read::Window(columns) => (window(columns), "reproduce:"),
@@ -77,7 +77,7 @@ pub fn render_for(outcome: &Outcome, trace: Option<&Trace>, style: &Style, read:
     page.finish()
 }
 
-/// The words that make this page again.
+/// The words of the command that reproduces the report.
 fn reproduce(outcome: &Outcome, style: &Style) -> Vec<String> {
     if !style.command.is_empty() {
         return style.command.clone();
@@ -120,7 +120,7 @@ fn findings(page: &mut Page, outcome: &Outcome, read: Read) {
     }
 }
 
-/// What the verdict rests on: defaults, injected faults, gaps and assumptions.
+/// Prints what the verdict depends on: defaults, injected faults, gaps and assumptions.
 fn scope(page: &mut Page, outcome: &Outcome) {
     if !outcome.presets.is_empty() {
         page.paragraph(
@@ -148,7 +148,7 @@ fn upgrade(page: &mut Page, outcome: &Outcome) {
         UpgradeResult::Horizon => format!("still running after {time}, when the simulation limit was reached"),
     };
     page.heading("UPGRADE", &sum);
-    // Where the plan is refuted, its reason stands with it.
+    // If the run has violations, the blocker is printed with them instead.
     if let Some(blocker) = upgrade.blocker.as_ref().filter(|_| outcome.reasons.is_empty()) {
         page.paragraph("  blocked by: ", blocker);
     }
@@ -159,7 +159,7 @@ fn upgrade(page: &mut Page, outcome: &Outcome) {
     page.more("  ", upgrade.remarks.len().saturating_sub(REMARKS), " lines of tool output");
 }
 
-/// One line a unit, and what its letters mean.
+/// Prints one bar of phase letters for each node or group, and a legend.
 fn bars(page: &mut Page, outcome: &Outcome) {
     let upgrade = &outcome.upgrade;
     let units = bars::units(&upgrade.steps, outcome.sim_seconds);
@@ -320,7 +320,7 @@ mod tests {
         let style = Style::default();
         let width = |read: Read| {
             let page = render_for(&sample::refuted(), Some(&sample::book_trace()), &style, read);
-            // The command at its end breaks where a shell lets it.
+            // Skip the final command, which is wrapped at its own fixed width.
             let own = page.lines().take_while(|line| !line.starts_with("reproduce"));
             own.map(columns).max().unwrap_or_default()
         };
@@ -355,14 +355,14 @@ mod tests {
         assert_eq!(uncolored(&colored), page);
     }
 
-    /// Without escape sequences of colour.
+    /// Removes ANSI colour sequences.
     fn uncolored(text: &str) -> String {
         let mut parts = text.split('\u{1b}');
         let first = parts.next().unwrap_or_default().to_owned();
         parts.fold(first, |all, part| all + part.split_once('m').map_or("", |(_, rest)| rest))
     }
 
-    /// Names as an enemy would choose them.
+    /// Generates names that include control characters and arbitrary Unicode.
     fn name() -> impl Strategy<Value = String> {
         prop_oneof!["[a-z-]{1,12}", "\\PC{0,120}", any::<String>(), Just("\u{1b}[2J\u{202e}\u{2028}\r\n".repeat(9))]
     }

@@ -1,8 +1,8 @@
-//! The upgrade as a picture: lanes of machines, etcd's margin, the API and its clients, ready pods, lost requests, on one
-//! time axis.
+//! Draws an upgrade on one time axis: node lanes, etcd failure tolerance, API availability and clients, ready pods, and
+//! lost requests.
 //!
-//! Up to a couple of dozen machines have a lane each; more are drawn as areas, one pair a pool. SVG and PNG come from
-//! the same marks, with fonts from the program itself: equal runs give equal bytes.
+//! Up to about two dozen nodes get a lane each. Larger clusters get a pair of area charts for each node pool. SVG and
+//! PNG are rendered from the same shapes with embedded fonts, so equal runs give identical bytes.
 
 use std::cmp::Reverse;
 
@@ -24,38 +24,38 @@ use crate::sim::Outcome;
 use crate::sim::outcome::{Requests, Verdict};
 use crate::world::messages::fact::{Fact, Loss};
 
-/// Size of the page, pixels.
+/// Size of the image, in pixels.
 const PAGE: (i32, i32) = (1200, 800);
-/// Left and right edge of the time axis, pixels.
+/// Left and right edge of the time axis, in pixels.
 const EDGES: (i32, i32) = (212, 1172);
-/// Left and right edge of everything else, pixels.
+/// Left and right edge of the title and legend, in pixels.
 const MARGIN: (i32, i32) = (28, 1172);
-/// Below title and verdict, pixels.
+/// Top of the content below the title and verdict, in pixels.
 const TOP: i32 = 88;
-/// Between two panels, pixels.
+/// Space between two panels, in pixels.
 const GAP: i32 = 14;
-/// Apps with a panel of their own; one where the machines need the room.
+/// The maximum number of workloads that get a panel. Only one does if the node lanes need the space.
 const APPS: usize = 3;
-/// Pools with panels of their own; the rest share one.
+/// The maximum number of node pool panels. If there are more pools, the smallest share the last panel.
 const POOLS: usize = 3;
 
-/// The picture as SVG.
+/// Renders the timeline as SVG.
 ///
 /// # Errors
-/// Only by a defect: fonts and target are in memory.
+/// Fails only because of a bug: the fonts and the output are in memory.
 pub fn svg(outcome: &Outcome, trace: &Trace) -> Result<String, DrawError> {
     page(outcome, trace).svg()
 }
 
-/// The picture as PNG, 1200 by 800 pixels.
+/// Renders the timeline as a PNG of 1200 by 800 pixels.
 ///
 /// # Errors
-/// Only by a defect: fonts and target are in memory.
+/// Fails only because of a bug: the fonts and the output are in memory.
 pub fn png(outcome: &Outcome, trace: &Trace) -> Result<Vec<u8>, DrawError> {
     page(outcome, trace).png()
 }
 
-/// Everything that is drawn.
+/// The lanes and time series that the timeline shows.
 struct Story {
     lanes: Vec<Lane>,
     versions: Vec<Version>,
@@ -79,7 +79,7 @@ fn page(outcome: &Outcome, trace: &Trace) -> Canvas {
     let mut canvas = Canvas::new(PAGE.0, PAGE.1);
     heading(&mut canvas, outcome, trace);
     let legend = legend_rows(outcome, trace, &story);
-    // Measured on a page of its own, then drawn from the bottom up.
+    // Measure the legend on a scratch canvas, so that it can be aligned with the bottom edge.
     let height = legend::draw(&mut Canvas::new(0, 0), (MARGIN.0, 0), MARGIN.1, &legend);
     let bottom = PAGE.1 - 14 - height;
     legend::draw(&mut canvas, (MARGIN.0, bottom), MARGIN.1, &legend);
@@ -87,7 +87,7 @@ fn page(outcome: &Outcome, trace: &Trace) -> Canvas {
     canvas
 }
 
-/// Title, verdict and the run's identity.
+/// Draws the title, the verdict, and the seed and hashes that identify the run.
 fn heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
     let title = title(outcome, Some(trace));
     let room = MARGIN.1 - MARGIN.0;
@@ -113,7 +113,7 @@ fn heading(canvas: &mut Canvas, outcome: &Outcome, trace: &Trace) {
     canvas.text((x, 63), &cut_to(&run, MARGIN.1 - x, NOTE, false), NOTE, SOFT, Side::Start);
 }
 
-/// The time from just before the first step to the end of the run.
+/// The time axis, from just before the first upgrade step to the end of the run.
 fn axis(lanes: &[Lane], trace: &Trace) -> Axis {
     let to = trace.end.secs_f64();
     let starts = lanes.iter().flat_map(|lane| &lane.phases).map(|&((from, _), _)| from);
@@ -123,7 +123,7 @@ fn axis(lanes: &[Lane], trace: &Trace) -> Axis {
     Axis { left: EDGES.0, right: EDGES.1, from, to: to.max(from + 1.0) }
 }
 
-/// All versions of the run, oldest first.
+/// All Kubernetes versions in the run, oldest first.
 fn versions(trace: &Trace) -> Vec<Version> {
     let registered = trace.records.iter().filter_map(|record| {
         let Fact::NodeRegistered { version, .. } = record.fact else { return None };
@@ -135,7 +135,7 @@ fn versions(trace: &Trace) -> Vec<Version> {
     all
 }
 
-/// The panels from `TOP` down to `bottom`, and the axis below them.
+/// Draws the panels from `TOP` down to `bottom`, and the time axis below them.
 fn body(canvas: &mut Canvas, axis: &Axis, bottom: i32, outcome: &Outcome, trace: &Trace, story: &Story) {
     let first = TOP + fault_marks::height(&outcome.faults_fired);
     let etcd = if outcome.etcd.is_some() { 54 } else { 0 };
@@ -143,7 +143,7 @@ fn body(canvas: &mut Canvas, axis: &Axis, bottom: i32, outcome: &Outcome, trace:
     let clients = story.clients.len() as i32 * panels::CLIENT_ROW;
     let app = |shown: usize| if shown > 2 { 44 } else { 52 };
     let note = |left_out: &str| if left_out.is_empty() { 0 } else { 16 };
-    // What is left for the machines beside these apps.
+    // The height left for the node lanes if these workloads get panels.
     let room = |(shown, left_out): &(Vec<&Ready>, String)| {
         let apps = shown.len() as i32 * (app(shown.len()) + GAP) + note(left_out);
         let gaps = if clients > 0 { 4 * GAP } else { 3 * GAP };
@@ -158,7 +158,7 @@ fn body(canvas: &mut Canvas, axis: &Axis, bottom: i32, outcome: &Outcome, trace:
     let (app, note) = (app(shown.len()), note(&left_out));
     let rows = rows_height(&story.lanes, room);
     let spare = (room - rows).max(0);
-    // What the rows leave over makes apps and losses taller.
+    // Height that the lanes do not need goes to the workload and request panels.
     let app = app + spare / 2 / (shown.len() as i32).max(1);
     let losses = losses + spare - spare / 2;
     let mut top = first;
@@ -191,8 +191,8 @@ fn body(canvas: &mut Canvas, axis: &Axis, bottom: i32, outcome: &Outcome, trace:
     fault_marks::draw(canvas, axis, all, &outcome.faults_fired);
 }
 
-/// The apps with panels, and what is said of the others: first those whose users lost most, then those that came down
-/// furthest.
+/// Selects the workloads that get a panel, by most lost requests and then by lowest share of ready pods. Also returns a
+/// note on the others.
 fn worst_apps<'a>(apps: &'a [Ready], requests: &Requests, most: usize) -> (Vec<&'a Ready>, String) {
     let mut sorted: Vec<&Ready> = apps.iter().filter(|app| app.most > 0).collect();
     let lost = |app: &Ready| requests.by_app.get(&app.app).map_or(0, |share| share.lost);
@@ -210,14 +210,14 @@ fn worst_apps<'a>(apps: &'a [Ready], requests: &Requests, most: usize) -> (Vec<&
     (sorted, words)
 }
 
-/// Grounds of the panels, vertical lines at round times through all of them, and their labels at the bottom.
+/// Draws the panel backgrounds, vertical grid lines at round times, and the time labels below them.
 fn grid(canvas: &mut Canvas, axis: &Axis, all: Place, grounds: &[Place]) {
     for ground in grounds.iter().filter(|ground| ground.height > 0) {
         canvas.fill(axis.left, ground.top, axis.width(), ground.height, GROUND);
     }
     let step = tick(axis.to - axis.from);
     let bottom = all.top + all.height;
-    // All ticks in one form, also those of a long run that lie before its hundredth minute.
+    // Use one format for all ticks, including those before the 100th minute of a long run.
     let hours = axis.to >= 6000.0;
     let mut at = (axis.from / step).ceil() * step;
     while at <= axis.to {
@@ -231,14 +231,14 @@ fn grid(canvas: &mut Canvas, axis: &Axis, all: Place, grounds: &[Place]) {
     canvas.text((axis.left - 40, bottom + 14), unit, NOTE, SOFT, Side::End);
 }
 
-/// The least round number of seconds that gives at most twelve ticks.
+/// The smallest round interval, in seconds, that gives at most twelve ticks.
 fn tick(seconds: f64) -> f64 {
     const ROUND: [u32; 16] = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14_400, 43_200];
     let fits = |step: &f64| seconds / step <= 12.0;
     ROUND.into_iter().map(f64::from).find(fits).unwrap_or_else(|| (seconds / 12.0 / 86_400.0).ceil() * 86_400.0)
 }
 
-/// The pools as they are drawn when there are too many machines: the largest first, the rest together.
+/// Groups the lanes by node pool, largest first, and merges the smallest pools if there are too many.
 fn pools(lanes: &[Lane]) -> Vec<(String, Vec<&Lane>)> {
     let mut pools: Vec<(String, Vec<&Lane>)> = Vec::new();
     for lane in lanes {
@@ -257,7 +257,7 @@ fn pools(lanes: &[Lane]) -> Vec<(String, Vec<&Lane>)> {
     pools
 }
 
-/// Lanes that keep a row of their own when the others are drawn as pools.
+/// The number of lanes that keep their own row when the workers are drawn as node pools.
 fn single(lanes: &[Lane]) -> usize {
     let singles = lanes.iter().filter(|lane| !matches!(lane.kind, Kind::Pool(_))).count();
     if singles <= 9 { singles } else { 0 }
@@ -284,7 +284,7 @@ fn draw_rows(canvas: &mut Canvas, axis: &Axis, place: Place, story: &Story) {
     rows::machines(canvas, axis, above, &lanes[..singles], &story.versions);
     let pools = pools(lanes);
     let gap = 12;
-    // A pool that nobody touches has no phases to show, and needs half the room.
+    // A node pool that is not upgraded has no phases to show, and needs only half the height.
     let shares = |members: &[&Lane]| if members.iter().any(|lane| !lane.phases.is_empty()) { 2 } else { 1 };
     let all: i32 = pools.iter().map(|(_, members)| shares(members)).sum();
     let each = (place.height - height - gap * pools.len() as i32) / all.max(1);

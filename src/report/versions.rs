@@ -1,4 +1,4 @@
-//! Which versions the machines ran, and from when on.
+//! The VERSIONS section of a run's text report: when the nodes of each group reached each Kubernetes version.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::observe::trace::Trace;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::Fact;
 
-/// Groups of machines shown.
+/// The maximum number of node groups that are listed.
 const GROUPS: usize = 8;
 /// The label of the control-plane nodes in the list of node pools.
 const MASTERS: &str = "control plane";
@@ -24,7 +24,7 @@ struct Arrivals {
     nodes: BTreeSet<NodeId>,
 }
 
-/// Each group of machines with the versions that came to it.
+/// Node registrations by node group and Kubernetes version.
 type Walks = BTreeMap<String, BTreeMap<Version, Arrivals>>;
 
 fn walks(trace: &Trace) -> Walks {
@@ -79,14 +79,14 @@ fn progress(version: Version, arrivals: &Arrivals, behind: usize) -> String {
     }
 }
 
-/// A pool by a machine's label: that of `workers-2.1` is `workers`.
+/// The node pool's name from a node's name: `workers-2.1` belongs to `workers`.
 pub(super) fn pool_of(label: &str) -> &str {
     let digits = |c: char| c.is_ascii_digit();
     let place = label.rsplit_once('.').filter(|(_, count)| count.chars().all(digits)).map_or(label, |(place, _)| place);
     place.rsplit_once('-').map_or(place, |(pool, _)| pool)
 }
 
-/// The section of versions; nothing where none changes.
+/// Prints the VERSIONS section, unless all nodes ran the same version throughout.
 pub(super) fn section(page: &mut Page, trace: &Trace) {
     let Some((from, to)) = versions(trace).filter(|(from, to)| from != to) else { return };
     let (walks, at_end) = (walks(trace), final_versions(trace, from));
@@ -99,7 +99,7 @@ pub(super) fn section(page: &mut Page, trace: &Trace) {
             let behind = older.filter(|(node, _)| group_of(trace, **node) == Some(name.as_str())).count();
             progress(*version, arrivals, behind)
         };
-        // Machines that come again with the old version are no step.
+        // Nodes that register again with the old version are not progress.
         let steps: Vec<String> = arrivals.iter().filter(|(version, _)| **version > from).map(told).collect();
         let steps = if steps.is_empty() { format!("no node reached {to}") } else { steps.join("; ") };
         page.paragraph(&format!("  {}  ", padded(name, 14)), &steps);

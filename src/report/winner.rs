@@ -88,7 +88,7 @@ fn on_seeds(some: u64, all: u64) -> String {
     }
 }
 
-/// A variant's results as a predicate.
+/// Describes a variant's results as a phrase that follows its name, such as `meets the objectives ...`.
 fn summary(row: &Row, seeds: u64) -> String {
     let objectives = match row.refuted {
         0 => format!("meets the objectives {}", on_seeds(row.holds, seeds)),
@@ -121,7 +121,7 @@ pub(super) fn usual_failure(row: &Row) -> Option<Ending> {
     failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
 }
 
-/// Why a variant ranks behind the first, as a predicate.
+/// Says why a variant ranks behind the first, as a phrase that follows its name.
 fn disadvantage(row: &Row, lead: &Difference, seeds: u64) -> Option<String> {
     match lead.figure {
         Figure::Refuted if row.refuted > 0 => {
@@ -135,7 +135,8 @@ fn disadvantage(row: &Row, lead: &Difference, seeds: u64) -> Option<String> {
 
 /// The safe variant with the fewest node-hours, if the winner needs noticeably more.
 fn cheaper(found: &Comparison, first: &Row) -> Option<String> {
-    /// A smaller share of the winner's node-hours is worth mentioning. An estimate.
+    /// A variant is mentioned if it needs less than this fraction of the winner's node-hours. The threshold is an
+    /// estimate.
     const NOTICEABLE: f64 = 0.9;
     let is_safe = |row: &&Row| row.always_holds() && row.upgraded() == found.seeds && row.faults_missed.is_empty();
     let cheapest =
@@ -190,7 +191,7 @@ fn insignificant(difference: &Difference) -> String {
     }
 }
 
-/// A significant difference as a predicate of the second variant.
+/// Describes a significant difference as a phrase about the second variant, such as `is slower by 2m10s`.
 fn significant(difference: &Difference) -> Option<String> {
     let (low, high) = difference.interval?;
     let (least, most) = (low.abs().min(high.abs()), low.abs().max(high.abs()));

@@ -1,5 +1,5 @@
-//! The trace event format, which Perfetto and `chrome://tracing` open: the plan's steps as slices, ready pods, etcd's
-//! margin and losses as counters, faults as marks.
+//! The trace event format for Perfetto and `chrome://tracing`. Upgrade phases are slices, ready pods and etcd failure
+//! tolerance are counters, and faults and lost requests are instant events.
 //!
 //! Source: "Trace Event Format" (Google, 2016). Times are microseconds.
 
@@ -11,7 +11,7 @@ use crate::report::{json, series};
 use crate::sim::Outcome;
 use crate::world::messages::fact::Fact;
 
-/// The line of the catalogue.
+/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "trace",
     file: "trace.json",
@@ -21,7 +21,7 @@ pub static FORMAT: Format = Format {
     render,
 };
 
-/// The rows of the plan, and those of the cluster.
+/// The process ids that group the upgrade's tracks and the cluster's tracks.
 const PLAN: u32 = 1;
 const CLUSTER: u32 = 2;
 
@@ -44,7 +44,7 @@ fn micros(seconds: f64) -> i64 {
     (seconds * 1e6).round() as i64
 }
 
-/// A row for each unit, a slice for each phase.
+/// One track for each node or node group, with one slice for each upgrade phase.
 fn steps(outcome: &Outcome) -> Vec<Json> {
     let mut units: Vec<&str> = Vec::new();
     let mut events = Vec::new();

@@ -1,9 +1,9 @@
-//! The report as one page that replays the run, for a browser.
+//! The `html` output format: a self-contained page that replays the run.
 
 use super::{Format, Found, Origin};
 use crate::report::replay;
 
-/// The line of the catalogue.
+/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "html",
     file: "report.html",

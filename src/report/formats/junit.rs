@@ -1,4 +1,4 @@
-//! JUnit's XML, which every CI system reads: a case for each law of a run, or for each stage of a proof.
+//! JUnit XML for CI systems: one test case for each invariant of a run, or for each stage of a proof.
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
@@ -12,7 +12,7 @@ use crate::sim::Outcome;
 use crate::sim::findings::{Finding, ObjectName};
 use crate::sim::outcome::{Reason, Verdict};
 
-/// The line of the catalogue.
+/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "junit",
     file: "junit.xml",
@@ -66,7 +66,7 @@ fn workloads(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestS
 fn run(outcome: &Outcome) -> Vec<TestCase> {
     let class = format!("{}.seed-{}", outcome.scenario.name, outcome.seed);
     let mut names: Vec<&str> = laws::CATALOG.iter().map(laws::Law::name).collect();
-    // A limit is no law.
+    // Also add the reasons that are not invariants, such as a simulation limit.
     names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(|law| laws::find(law).is_none()));
     names.dedup();
     let case = |name: &str| {
@@ -104,17 +104,17 @@ fn proven(proof: &Proof) -> Vec<TestCase> {
     cases
 }
 
-/// Causes, one a line.
+/// Formats a causal chain with one event on each line.
 fn chain(cause: &[String]) -> String {
     cause.iter().map(|line| timed(line)).collect::<Vec<_>>().join("\n")
 }
 
-/// What to do, below what is wrong.
+/// The "Next steps" paragraph of a failure description, if there are any steps.
 fn next(all: &[String]) -> Option<String> {
     (!all.is_empty()).then(|| format!("Next steps:\n{}", all.join("\n")))
 }
 
-/// A failure with this message; a success where it is empty.
+/// A failure with this message, or a success if the message is empty.
 fn status(message: &str, cause: &str) -> TestCaseStatus {
     if message.is_empty() {
         return TestCaseStatus::success();

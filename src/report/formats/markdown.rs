@@ -11,7 +11,7 @@ use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
 
-/// The line of the catalogue.
+/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "markdown",
     file: "summary.md",
@@ -22,7 +22,7 @@ pub static FORMAT: Format = Format {
 
 /// The most findings that are listed, so that the summary fits in a pull request comment of 65,536 characters.
 const FINDINGS_MAX: usize = 100;
-/// More reasons than this are counted only.
+/// The maximum number of violations that are listed. The rest are only counted.
 const REASONS_MAX: usize = 5;
 
 fn render(found: Found<'_>, origin: Origin<'_>) -> Option<String> {
@@ -105,12 +105,12 @@ fn scope(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     paragraphs.first().map(|_| String::new()).into_iter().chain(items).collect()
 }
 
-/// The causes of a reason, each below the one before it.
+/// Formats a causal chain as a nested numbered list.
 fn chain(cause: &[String]) -> Vec<String> {
     cause.iter().map(|line| format!("  1. {}", text(&timed(line.trim_start())))).collect()
 }
 
-/// What to do, below what is wrong.
+/// The "Next steps" list, or nothing if there are no steps.
 fn next(all: &[String]) -> Vec<String> {
     let lines = all.iter().map(|next| format!("- {}", text(next)));
     if all.is_empty() {
@@ -170,7 +170,7 @@ fn risks(proof: &Proof) -> Vec<String> {
     lines
 }
 
-/// Text as Markdown shows it: nothing in it is markup, a link, a mention or the end of a cell.
+/// Escapes text so that Markdown does not treat any of it as markup, a link, a mention or the end of a table cell.
 pub(in crate::report) fn text(text: &str) -> String {
     let mut safe = String::new();
     for c in escaped(text).chars() {
@@ -182,7 +182,7 @@ pub(in crate::report) fn text(text: &str) -> String {
                 safe.push('\\');
                 safe.push(c);
             }
-            // A zero-width space keeps it from being a mention.
+            // A zero-width space prevents a GitHub mention.
             '@' => safe.push_str("@\u{200b}"),
             _ => safe.push(c),
         }

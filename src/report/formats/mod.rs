@@ -1,6 +1,6 @@
-//! Forms of a result for other programs: each a file, a pure function, and a line of the catalogue.
+//! Output formats for other programs. Each has a file name, a pure render function and an entry in the catalogue.
 //!
-//! Names of a scenario are text everywhere: escaped by the writer of each form, never put together by hand.
+//! Names from a scenario are untrusted text, which each format's writer escapes.
 
 mod chrome_trace;
 mod html;
@@ -16,40 +16,40 @@ use crate::observe::trace::Trace;
 use crate::prove::Proof;
 use crate::sim::Outcome;
 
-/// What a form is made of.
+/// The result to render.
 #[derive(Clone, Copy, Debug)]
 pub enum Found<'a> {
-    /// A run, with its history if it was kept.
+    /// A run, with its trace if one was recorded.
     Run(&'a Outcome, Option<&'a Trace>),
     /// A proof.
     Proof(&'a Proof),
 }
 
-/// Where a result comes from, for who reads it elsewhere.
+/// The input and the command that produced a result.
 #[derive(Clone, Copy, Debug)]
 pub struct Origin<'a> {
-    /// The scenario's file, as it was given.
+    /// The path of the scenario file, as the user gave it.
     pub path: &'a str,
-    /// The command that makes the result again.
+    /// The command that reproduces the result.
     pub command: &'a str,
 }
 
-/// A form of results.
+/// An output format.
 #[derive(Debug)]
 pub struct Format {
     /// Its name on the command line.
     pub name: &'static str,
     /// The file that it is written to.
     pub file: &'static str,
-    /// What it is for, in a line.
+    /// A one-line description.
     pub about: &'static str,
-    /// Whether proofs have it; all runs do.
+    /// Whether the format supports proofs. Every format supports runs.
     pub of_proofs: bool,
-    /// The text; `None` where there is none of such a result.
+    /// Renders the file, or returns `None` if the format does not support this result.
     pub render: fn(Found<'_>, Origin<'_>) -> Option<String>,
 }
 
-/// All forms, in the order of the manual.
+/// All formats, in the order of the manual.
 pub static CATALOG: &[&Format] = &[
     &html::FORMAT,
     &markdown::FORMAT,
@@ -61,12 +61,12 @@ pub static CATALOG: &[&Format] = &[
     &openmetrics::FORMAT,
 ];
 
-/// The words of a command on one line, for [`Origin::command`].
+/// Joins a command's words into one shell-quoted line, for [`Origin::command`].
 pub fn reproduce(words: &[String]) -> String {
     super::command::line(words)
 }
 
-/// The form of this name.
+/// Looks up a format by name.
 pub fn find(name: &str) -> Option<&'static Format> {
     CATALOG.iter().find(|format| format.name == name).copied()
 }

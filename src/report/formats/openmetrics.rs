@@ -1,7 +1,7 @@
-//! OpenMetrics text: the run's figures, and its series with their simulated times, which `promtool tsdb
-//! create-blocks-from openmetrics` takes in.
+//! OpenMetrics text with the run's totals and time series, for import with `promtool tsdb create-blocks-from
+//! openmetrics`.
 //!
-//! Source: OpenMetrics 1.0.0, "Text format". Seconds of the run stand as seconds since 1970.
+//! Source: OpenMetrics 1.0.0, "Text format". Simulated seconds are written as seconds since 1970.
 
 use std::fmt::Write;
 
@@ -9,7 +9,7 @@ use super::{Format, Found, Origin};
 use crate::report::safe::escaped;
 use crate::report::series;
 
-/// The line of the catalogue.
+/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "openmetrics",
     file: "metrics.txt",
@@ -69,7 +69,7 @@ impl Page {
         let braces = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
         let _ = writeln!(self.text, "{name}{braces} {value} {at:.3}");
     }
-    /// The last value of each millisecond: times of one series rise.
+    /// Writes only the last value of each millisecond, because the timestamps of a series must increase.
     fn series(&mut self, name: &str, labels: &[(&str, &str)], steps: &[(f64, i64)]) {
         let millis = |at: f64| (at * 1000.0).round() as i64;
         for (place, (at, value)) in steps.iter().enumerate() {
@@ -80,7 +80,7 @@ impl Page {
     }
 }
 
-/// A label's value: what a terminal would act on is escaped, then what the format escapes.
+/// Escapes control characters in a label value, and then the characters that OpenMetrics reserves.
 fn label_value(value: &str) -> String {
     escaped(value).replace('\\', "\\\\").replace('"', "\\\"")
 }

@@ -1,9 +1,9 @@
-//! Requests of each client group as a table, their losses by cause.
+//! CSV of each client group's requests, with lost requests by cause.
 
 use super::table::{Cell, table};
 use super::{Format, Found, Origin};
 
-/// The line of the catalogue.
+/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "csv-requests",
     file: "requests.csv",

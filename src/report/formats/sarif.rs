@@ -10,7 +10,7 @@ use crate::report::figures::timed;
 use crate::report::json;
 use crate::sim::findings::Finding;
 
-/// The entry in the catalogue of formats.
+/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "sarif",
     file: "result.sarif",
@@ -23,7 +23,7 @@ pub static FORMAT: Format = Format {
 struct Entry<'a> {
     /// The invariant, or else why the verdict is undecided.
     rule: &'a str,
-    /// Stays the same when lines move or figures change.
+    /// The fingerprint, which stays the same when lines move or numbers change.
     identity: &'a str,
     message: String,
     /// `FILE:LINE`.
@@ -75,7 +75,7 @@ fn render(found: Found<'_>, origin: Origin<'_>) -> Option<String> {
 fn entries(found: Found<'_>) -> Vec<Entry<'_>> {
     match found {
         Found::Run(outcome, _) => {
-            // Findings stand for the violations. An undecided run, or one from `sim::run`, has only its reasons.
+            // Findings already cover the violations. An undecided run, or one from `sim::run`, has only its reasons.
             let is_explained = outcome.findings.iter().any(|finding| !finding.accepted);
             let reasons = outcome.reasons.iter().filter(|_| !is_explained);
             let reasons = reasons.map(|reason| Entry::of_rule(&reason.law, &reason.message, &reason.cause));

@@ -1,9 +1,9 @@
-//! The upgrade's steps as a table.
+//! CSV of the upgrade phases of each node or node group.
 
 use super::table::{Cell, table};
 use super::{Format, Found, Origin};
 
-/// The line of the catalogue.
+/// This format's entry in the catalogue of output formats.
 pub static FORMAT: Format = Format {
     name: "csv-steps",
     file: "steps.csv",

@@ -1,8 +1,8 @@
-//! Tables of comma-separated values that a spreadsheet may open: no cell of text begins like a formula.
+//! CSV writer whose output is safe to open in a spreadsheet: no text cell starts like a formula.
 
 use crate::report::safe::escaped;
 
-/// A table with its head. Cells are text.
+/// Writes a header and rows as CSV.
 pub(in crate::report) fn table<const N: usize>(
     head: [&str; N],
     rows: impl Iterator<Item = [Cell; N]>,
@@ -15,12 +15,12 @@ pub(in crate::report) fn table<const N: usize>(
     String::from_utf8(writer.into_inner().ok()?).ok()
 }
 
-/// One cell.
+/// The escaped content of a CSV cell.
 pub(in crate::report) struct Cell(String);
 
 impl Cell {
-    /// Of text, which is shown as it is. Source: OWASP, "CSV injection": cells that begin with one of these are formulas.
-    /// What a terminal would act on is escaped.
+    /// A text cell, with control characters escaped and a `'` before text that a spreadsheet would evaluate. Source:
+    /// OWASP, "CSV injection": cells that begin with one of the characters below are formulas.
     pub(in crate::report) fn text(text: &str) -> Cell {
         let text = escaped(text);
         match text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']) {
@@ -28,11 +28,11 @@ impl Cell {
             false => Cell(text.into_owned()),
         }
     }
-    /// Of seconds; empty where there are none.
+    /// A number of seconds with six decimals, or an empty cell for `None`.
     pub(in crate::report) fn seconds(seconds: Option<f64>) -> Cell {
         Cell(seconds.map(|seconds| format!("{seconds:.6}")).unwrap_or_default())
     }
-    /// Of a count.
+    /// An integer cell.
     pub(in crate::report) fn count(count: u64) -> Cell {
         Cell(count.to_string())
     }

@@ -1,6 +1,6 @@
-//! What changes in the cluster, change by change, as the page's script moves its state.
+//! The cluster's state changes, which the replay page's script applies in order.
 //!
-//! A crowd of pods is told by counts, now and then: what one of thousands does is not seen there anyway.
+//! In runs with thousands of pods, individual pods are not visible, so periodic ready-pod counts replace their changes.
 
 use std::collections::BTreeMap;
 
@@ -17,10 +17,10 @@ use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
 use crate::world::store::{Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
 
-/// How often the counts of a crowd are told in a run, at most.
+/// The maximum number of samples in a run for counts and other frequently changing values.
 const CROWD_TOLD: f64 = 2_000.0;
 
-/// How far a pod has come; numbers as in the script.
+/// Pod lifecycle states. The numbers must match the script.
 const PENDING: u8 = 1;
 const BOUND: u8 = 2;
 const STARTED: u8 = 3;
@@ -31,22 +31,22 @@ const SIGTERM: u8 = 7;
 const SILENT: u8 = 8;
 const GONE: u8 = 9;
 
-/// Seconds, to the microsecond.
+/// Rounds a time in seconds to microseconds.
 pub(super) fn seconds(at: f64) -> f64 {
     (at * 1e6).round() / 1e6
 }
 
-/// The place of a phase in the list that the page has.
+/// The index of an upgrade phase in the page's list of phases.
 pub(super) fn phase_place(phase: StepPhase) -> usize {
     PHASES.iter().position(|one| *one == phase).unwrap_or_default()
 }
 
-/// The place of a way to lose a request.
+/// The index of a cause of request loss in the page's list of causes.
 fn loss_place(loss: Loss) -> usize {
     Loss::ALL.iter().position(|one| *one == loss).unwrap_or_default()
 }
 
-/// All changes in order; with `detail`, pod by pod; without `etcd`, nothing of its members.
+/// All changes in time order. `detail` includes individual pods, and `etcd` includes etcd members.
 pub(super) fn all(trace: &Trace, detail: bool, etcd: bool) -> Vec<Json> {
     let mut phases = Phases::default();
     let mut crowd = Crowd::new(trace);
@@ -73,7 +73,7 @@ pub(super) fn all(trace: &Trace, detail: bool, etcd: bool) -> Vec<Json> {
     changes
 }
 
-/// What a node's proxy and kubelet know.
+/// The change, if any, in a node's kube-proxy rules or in the API connection of its kubelet or kube-proxy.
 fn of_proxy(at: f64, fact: &Fact, behind: Option<u32>) -> Option<Json> {
     let cut = |node: NodeId, bit: u8, served: bool| json!([at, "cut", node.0, bit, u8::from(!served)]);
     Some(match *fact {
@@ -84,7 +84,7 @@ fn of_proxy(at: f64, fact: &Fact, behind: Option<u32>) -> Option<Json> {
     })
 }
 
-/// What changes all the time is told as it stands at the end of each small part of the run.
+/// Downsamples a long series by keeping only the last value in each of `CROWD_TOLD` equal intervals of the run.
 fn thinned<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
     let every = trace.end.secs_f64() / CROWD_TOLD;
     let mut kept: Vec<(f64, T)> = Vec::new();
@@ -98,7 +98,7 @@ fn thinned<T>(steps: Vec<(f64, T)>, trace: &Trace) -> Vec<(f64, T)> {
     kept
 }
 
-/// Which of the API's standing clients are served.
+/// Changes in how many API clients of each kind are connected.
 fn clients(trace: &Trace) -> Vec<Json> {
     let told = |kind: Clients| {
         let name = kind.name;
@@ -108,7 +108,7 @@ fn clients(trace: &Trace) -> Vec<Json> {
     clients::over_time(trace).into_iter().flat_map(told).collect()
 }
 
-/// The members' logs.
+/// Changes in the Raft logs of the etcd members.
 fn logs(trace: &Trace) -> Vec<Json> {
     let steps: Vec<_> = trace.logs.iter().map(|(at, logs)| (at.secs_f64(), logs)).collect();
     thinned(steps, trace).into_iter().map(|(at, logs)| json!([seconds(at), "logs", logs])).collect()
@@ -189,7 +189,7 @@ fn of_pod(at: f64, fact: &Fact) -> Option<Json> {
     Some(json!([at, "pod", pod.0, is]))
 }
 
-/// The phases that each unit is in; the last that it entered is shown.
+/// Tracks the open upgrade phases of each node or group. The page shows the one that started last.
 #[derive(Default)]
 struct Phases {
     open: BTreeMap<Unit, Vec<StepPhase>>,
@@ -219,15 +219,15 @@ impl Phases {
     }
 }
 
-/// Ready pods of each machine and of each app.
+/// Counts ready pods by node and by workload, for runs with too many pods to show individually.
 struct Crowd<'a> {
     trace: &'a Trace,
     ready: Vec<bool>,
     on_node: BTreeMap<NodeId, i64>,
     of_app: BTreeMap<AppId, i64>,
-    /// Changed since they were last told.
+    /// The nodes and workloads whose counts have changed since they were last emitted.
     changed: (Vec<NodeId>, Vec<AppId>),
-    /// How often they are told, seconds, and since when they were not.
+    /// The minimum interval between emitted counts, in seconds. `since` is when they were last emitted.
     every: f64,
     since: f64,
 }

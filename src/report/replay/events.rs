@@ -1,4 +1,4 @@
-//! The list of events: what happened, in words, each with what caused it.
+//! The replay page's event list: a description of each event and a link to its cause.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,13 +11,13 @@ use crate::observe::trace::{Record, Trace};
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, Unit};
 
-/// More events than this are not listed: those of single pods are left out first; of many machines, the stories of some
-/// are told whole.
+/// The maximum number of listed events. Pod events are dropped first. In large clusters, only a sample of the nodes is
+/// listed, each with its complete history.
 const LISTED_MAX: usize = 20_000;
-/// Losses and exposures whose whole chain is kept.
+/// The maximum number of request losses and at-risk periods whose full causal chain is kept.
 const CHAINS_MAX: usize = 300;
 
-/// What an event is about, in the order in which room is given.
+/// An event's category, in order of priority for a place in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
     Loss,
@@ -81,7 +81,7 @@ impl Kind {
     }
 }
 
-/// Whether a fact is of etcd's members, which a managed control plane hides.
+/// Whether a trace event concerns etcd members, which a managed control plane hides.
 pub(super) fn is_of_etcd(fact: &Fact) -> bool {
     matches!(
         fact,
@@ -96,22 +96,22 @@ pub(super) fn is_of_etcd(fact: &Fact) -> bool {
     )
 }
 
-/// The list, the chains of some, and how many were left out.
+/// The listed events, their causal chains, and the number of omitted events.
 pub(super) struct Listed {
-    /// Time, kind, words, place of its cause or -1.
+    /// Each event as time, category, description, and the index of its cause or -1.
     pub(super) events: Vec<Json>,
-    /// By place in the list: the places of all that led to it.
+    /// Maps an event's index to the indices of all events that led to it.
     pub(super) chains: BTreeMap<usize, Vec<usize>>,
     pub(super) left: usize,
 }
 
-/// The events of a run; with `detail`, those of single pods, too.
+/// Builds the event list of a run. `detail` includes the events of individual pods.
 pub(super) fn listed(trace: &Trace, detail: bool, etcd: bool) -> Listed {
     let words = |record: &Record| match etcd || !is_of_etcd(&record.fact) {
         true => tell::fact(&record.fact, &trace.names),
         false => String::new(),
     };
-    // Of millions of facts a few thousand are listed: the words of the others are not kept.
+    // Only a few thousand of possibly millions of trace events are listed, so the descriptions are not kept yet.
     let told: Vec<bool> = trace.records.iter().map(|record| !words(record).is_empty()).collect();
     let chained = chained(trace);
     let wanted = wanted(trace, &told, detail, &chained);
@@ -139,7 +139,7 @@ pub(super) fn listed(trace: &Trace, detail: bool, etcd: bool) -> Listed {
     }
 }
 
-/// The chains, by record, of the first losses and exposures.
+/// The causal chains of the first request losses and at-risk periods, by trace record index.
 fn chained(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
     let of_users = |(_, record): &(usize, &crate::observe::trace::Record)| {
         matches!(record.fact, Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. })
@@ -148,13 +148,13 @@ fn chained(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
     all.map(|(place, _)| (place, tell::leading_to(trace, place))).collect()
 }
 
-/// The records that are listed, in order.
+/// Selects the trace records to list.
 fn wanted(trace: &Trace, told: &[bool], detail: bool, chained: &BTreeMap<usize, Vec<usize>>) -> BTreeSet<usize> {
     let mut wanted: BTreeSet<usize> = chained.values().flatten().copied().collect();
     wanted.retain(|record| told[*record]);
     let mut by_kind: BTreeMap<Kind, Vec<usize>> = BTreeMap::new();
     for (place, record) in trace.records.iter().enumerate().filter(|(place, _)| told[*place]) {
-        // What one of thousands of clients does tells nothing, and would leave no room for what does.
+        // In a large cluster, connection changes of individual API clients would crowd out more useful events.
         if !detail && matches!(record.fact, Fact::ClientServed { .. }) {
             continue;
         }
@@ -162,7 +162,7 @@ fn wanted(trace: &Trace, told: &[bool], detail: bool, chained: &BTreeMap<usize, 
     }
     for (kind, records) in by_kind {
         let single = matches!(kind, Kind::Pod | Kind::Rules);
-        // The plan's steps leave room for what became of the machines.
+        // Upgrade steps get only half of the remaining space, to leave some for node events.
         let room = LISTED_MAX.saturating_sub(wanted.len()) / if kind == Kind::Plan { 2 } else { 1 };
         if detail || !single {
             let stride = records.len().div_ceil(room.max(1)).max(1) as u32;
@@ -174,7 +174,7 @@ fn wanted(trace: &Trace, told: &[bool], detail: bool, chained: &BTreeMap<usize, 
     wanted
 }
 
-/// The machine that a fact is about.
+/// The node that a trace event concerns.
 fn machine(fact: &Fact) -> Option<NodeId> {
     match *fact {
         Fact::StepBegan { unit: Unit::Node(node), .. }
@@ -191,17 +191,18 @@ fn machine(fact: &Fact) -> Option<NodeId> {
     }
 }
 
-/// Marks an event that no listed fact led to.
+/// The index for an event that has no listed cause.
 const NOTHING: u32 = u32::MAX;
 
-/// For each event of the run the listed place of the last listed fact of its own, or of the nearest event before it.
+/// For each simulation event, the list index of its last listed trace record, or else that of its nearest ancestor that
+/// has one.
 fn nearest(trace: &Trace, places: &BTreeMap<usize, usize>) -> Vec<u32> {
-    // Facts come in order of time: the last of an event's own stays.
+    // Records are in time order, so the map keeps the last record of each simulation event.
     let own: BTreeMap<u64, usize> =
         places.iter().map(|(record, place)| (trace.records[*record].event, *place)).collect();
     let mut nearest = vec![NOTHING; trace.parents.len()];
     let mut own = own.into_iter().peekable();
-    // An event's number is higher than that of the one that scheduled it.
+    // An event has a higher number than the event that scheduled it, so its parent is already resolved.
     for event in 0..nearest.len() {
         nearest[event] = match own.next_if(|(listed, _)| *listed == event as u64) {
             Some((_, place)) => place as u32,
@@ -211,7 +212,7 @@ fn nearest(trace: &Trace, places: &BTreeMap<usize, usize>) -> Vec<u32> {
     nearest
 }
 
-/// The listed place of what caused an event.
+/// The list index of an event's nearest listed cause, or `NOTHING`.
 fn above(event: u64, nearest: &[u32], trace: &Trace) -> u32 {
     trace.parent(event).and_then(|parent| nearest.get(parent as usize).copied()).unwrap_or(NOTHING)
 }

@@ -1,4 +1,4 @@
-// The findings table: sorting, filtering by namespace, and jumping to a finding's moment in the replay.
+// The findings table: sorting, filtering by namespace, and jumping to a finding's time in the replay.
 {
   const SEVERITIES = ["blocks", "outage", "errors", "violation"];
   // More rows than this scroll inside the table, so that the replay stays within reach.

@@ -27,7 +27,7 @@ pub(super) struct Row {
 pub(super) struct Object {
     kind: String,
     namespace: Option<String>,
-    /// With the namespace.
+    /// The name, qualified with the namespace.
     name: String,
 }
 

@@ -1,7 +1,7 @@
-//! The report as one page that replays the run: HTML with its style, script and data inside, and nothing from elsewhere.
+//! A self-contained HTML page that replays a run, with inline styles, script and data.
 //!
-//! The data are JSON in an element that no browser runs; the script writes text, never markup. The page forbids itself
-//! every connection.
+//! The data is JSON in an element that browsers do not execute, and the script inserts only text, never markup. The
+//! page's content security policy forbids all network access.
 
 mod changes;
 mod events;
@@ -17,7 +17,8 @@ const PAGE: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("findings.js"));
 
-/// The page of a run; `command` makes the run again. `None` by a defect only: everything is in memory.
+/// Renders the replay page. `command` reproduces the run. Returns `None` only because of a bug, since no I/O is
+/// involved.
 pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String> {
     let story = story::of(outcome, trace, command);
     let picture = timeline::svg(outcome, trace).ok()?;
@@ -31,7 +32,7 @@ pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String>
     Some(filled(PAGE, &parts))
 }
 
-/// The page with its parts in their places; what a part holds is not looked at again.
+/// Replaces the `{{name}}` placeholders in a template. Inserted text is not scanned for further placeholders.
 fn filled(page: &str, parts: &[(&str, String)]) -> String {
     let mut pieces = page.split("{{");
     let mut text = pieces.next().unwrap_or_default().to_owned();
@@ -43,12 +44,12 @@ fn filled(page: &str, parts: &[(&str, String)]) -> String {
     text
 }
 
-/// Text as HTML shows it.
+/// Escapes text for HTML.
 pub(super) fn markup(text: &str) -> String {
     escaped(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-/// JSON that ends no element and begins none.
+/// Escapes JSON for embedding in a `<script>` element, so that it cannot open or close a tag.
 fn inert(json: &str) -> String {
     let mut text = String::with_capacity(json.len());
     for c in json.chars() {

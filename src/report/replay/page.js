@@ -1,5 +1,5 @@
 "use strict";
-// The replay: a state that the run's changes move forward, kept at marks so that any instant is near one.
+// Replays a run by applying its changes to a cluster state. Periodic snapshots make seeking to any time fast.
 const data = JSON.parse(document.getElementById("data").textContent);
 const $ = (id) => document.getElementById(id);
 const make = (tag, className, text) => {
@@ -20,15 +20,15 @@ const POD = { NONE: 0, PENDING: 1, BOUND: 2, STARTED: 3, READY: 4, UNREADY: 5, D
 const PODWORD = ["", "pending", "scheduled", "starting", "ready", "not ready", "terminating", "received SIGTERM", "exited", "deleted"];
 
 const proxyPlace = data.apps.map((a) => new Map(a.proxies.map((node, place) => [node, place])));
-// Each change of an app's slices in order: what a proxy follows is how many of them it has heard.
+// Each workload's EndpointSlice changes, in order. A kube-proxy's view is the prefix that it has applied.
 const sliceLog = data.apps.map(() => []);
 for (const [, code, pod, is] of data.changes) if (code === "end") sliceLog[data.pods[pod].app].push([pod, is]);
 
-// A plan may add masters to those of the start: they come later.
+// An upgrade may add control-plane nodes, so there can be more than at the start.
 const MASTERS = data.nodes.reduce((most, n) => Math.max(most, n.master + 1), data.masters);
 const masters = (one) => Array.from({ length: MASTERS }, (_, m) => one(m < data.masters ? 1 : 0));
 
-// ---- state ---------------------------------------------------------------------------------------------------------
+// ---- cluster state --------------------------------------------------------------------------------------------------
 const first = () => ({
   at: 0, next: 0,
   power: data.nodes.map((n) => (n.first ? 3 : 0)),
@@ -42,7 +42,7 @@ const first = () => ({
   ends: data.pods.map((p) => (p.first ? 1 : 0)),
   onNode: data.nodes.map((n) => n.pods || 0),
   appReady: data.apps.map((a) => a.ready),
-  // How many changes the slices of each app have seen, and which of them each proxy follows.
+  // The number of EndpointSlice changes of each workload so far, and how many of them each kube-proxy has applied.
   slices: data.apps.map(() => 0),
   rules: data.apps.map((a) => new Uint32Array(a.proxies.length)),
   member: masters((there) => ({ up: there, term: 0, leads: 0, entry: 0 })),
@@ -122,7 +122,7 @@ const stateAt = (to) => {
   return forward(copy(marks[low]), to);
 };
 
-// ---- the page's fixed parts ----------------------------------------------------------------------------------------
+// ---- header and static sections -------------------------------------------------------------------------------------
 const head = data.head;
 $("verdict").textContent = head.verdict.toUpperCase();
 $("verdict").classList.add(head.verdict);
@@ -131,7 +131,7 @@ $("about").textContent = head.about;
 $("command").textContent = head.command;
 $("identity").textContent = head.identity;
 
-// A cause is told to the millisecond, an event exactly.
+// Times in causal chains are rounded to milliseconds, so match events within a tolerance.
 const eventOf = (at, text) => data.events.findIndex(([exact, , words]) => words === text && Math.abs(exact - at) < 0.002);
 const chainList = (lines) => {
   const list = make("ul", "cause");
@@ -188,10 +188,10 @@ for (const phase of [...new Set(data.lanes.flat().map(([, , phase]) => phase))].
 }
 if ($("phases").children.length < 2) $("phases").remove();
 
-// ---- the cluster ---------------------------------------------------------------------------------------------------
+// ---- cluster view ---------------------------------------------------------------------------------------------------
 const places = new Map();
 const pools = [...new Set(data.nodes.filter((n) => n.master < 0).map((n) => n.pool))];
-// Those that stand at once: a machine and its replacement do not.
+// Count only the initial nodes, because a replacement takes the place of an old node.
 const crowded = data.nodes.filter((n) => n.first).length > 60;
 const letters = data.apps.map((a, i) => (data.apps.length <= 26 ? a.name[0] || "?" : String(i)));
 const podsOf = data.nodes.map(() => []);
@@ -219,7 +219,7 @@ const chips = (element, wanted) => {
   element.dataset.key = key;
   element.replaceChildren(...wanted.map(([text, className]) => make("span", "chip " + (className || ""), text)));
 };
-// In the order of their names, numbers by value: a replacement stands beside what it replaces.
+// Sort nodes by name in natural order, so that a replacement appears beside the node that it replaces.
 const ranks = data.nodes.map((_, n) => n).sort((a, b) => data.nodes[a].name.localeCompare(data.nodes[b].name, "en", { numeric: true }));
 const rank = [];
 ranks.forEach((n, place) => { rank[n] = place; });
@@ -340,7 +340,7 @@ const drawPools = (s) => {
 data.poolNodes = pools.map((pool) => data.nodes.map((_, n) => n).filter((n) => data.nodes[n].master < 0 && data.nodes[n].pool === pool));
 const podsOfApp = data.apps.map(() => []);
 data.pods.forEach((pod, id) => podsOfApp[pod.app].push(id));
-// Those that users ask first; a dozen at most.
+// At most twelve workloads, those with client traffic first.
 const shownApps = data.apps.map((_, a) => a).sort((a, b) => Math.sign(data.apps[b].proxies.length) - Math.sign(data.apps[a].proxies.length)).slice(0, 12);
 const row = (parent, key) => {
   let element = places.get(key);
@@ -372,14 +372,14 @@ const drawTraffic = (s) => {
   const more = data.groups.length - shownGroups.length;
   if (more && !parent.more) { parent.more = make("p", "soft", "and " + count(more) + " more client groups that lost fewer requests"); parent.append(parent.more); }
 };
-// What a proxy has programmed, or (-1) what the slices say: each pod's endpoint.
+// The node whose kube-proxy rules the endpoint view shows, or -1 for the EndpointSlices themselves.
 let eyes = -1;
 const seenBy = (s, a) => {
   const place = proxyPlace[a].get(eyes);
   if (place === undefined) return null;
   const seen = new Map();
   for (const [pod, is] of sliceLog[a].slice(s.rules[a][place], s.slices[a])) if (!seen.has(pod)) seen.set(pod, is);
-  // Going back: what a pod was before the first change that this proxy has not heard.
+  // For each pod with unapplied changes, rebuild its endpoint state from those that this kube-proxy has applied.
   const before = new Map();
   for (const pod of seen.keys()) before.set(pod, data.pods[pod].first ? 1 : 0);
   for (const [pod, is] of sliceLog[a].slice(0, s.rules[a][place])) if (before.has(pod)) before.set(pod, is);
@@ -448,7 +448,7 @@ const drawServices = (s) => {
   if (more && !parent.more) { parent.more = make("p", "soft", "and " + count(more) + " more workloads"); parent.append(parent.more); }
 };
 
-// ---- the strip: steps, losses and exposure on the time axis ----------------------------------------------------------
+// ---- timeline strip: upgrade phases, lost requests and time at risk -------------------------------------------------
 const span = () => [data.start, data.end];
 const strip = $("strip");
 const drawStrip = () => {
@@ -475,7 +475,7 @@ const drawStrip = () => {
   g.fillStyle = color("--text"); g.fillRect(x(now) - 1, 0, 2, height);
 };
 
-// ---- events --------------------------------------------------------------------------------------------------------
+// ---- event list -----------------------------------------------------------------------------------------------------
 const list = $("list"), HEIGHT = 26;
 const kinds = [["all events", ""], ["upgrade steps", "plan"], ["lost requests", "loss"], ["requests at risk", "exposure"], ["pods", "pod"], ["nodes", "node"], ["etcd and API", "master"], ["faults", "fault"], ["proxy rule updates", "rules"]];
 for (const [words, value] of kinds) { const option = make("option", "", words); option.value = value; $("kind").append(option); }
@@ -538,7 +538,7 @@ const select = (event) => {
   list.setAttribute("aria-activedescendant", "event-" + event);
 };
 
-// ---- time ----------------------------------------------------------------------------------------------------------
+// ---- playback -------------------------------------------------------------------------------------------------------
 let state = stateAt(data.start), last = 0;
 const draw = () => {
   drawTraffic(state); drawServices(state); drawMasters(state); drawPools(state); drawStrip(); drawList();
@@ -555,7 +555,7 @@ const seek = (t, keeps) => {
   follow(); draw();
   if (!playing) history.replaceState(null, "", "#t=" + now.toFixed(6).replace(/\.?0+$/, ""));
 };
-// Brings the cluster into view, below the player that stays at the top.
+// Scrolls the cluster view into sight, below the sticky playback controls.
 const reveal = () => {
   const stage = document.querySelector(".stage"), top = $("player").offsetHeight, at = stage.getBoundingClientRect().top;
   if (at >= 0 && at < innerHeight / 2) return;

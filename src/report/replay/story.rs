@@ -1,4 +1,4 @@
-//! Everything that the page's script is given.
+//! The data that the replay page's script reads.
 
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -23,10 +23,10 @@ use crate::sim::outcome::{Share, UpgradeResult, Verdict};
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::{Fact, Loss};
 
-/// Pods of more runs than this are counted by machine, not shown one by one.
+/// In runs with more pods than this, the page shows pod counts per node instead of individual pods.
 const PODS_MAX: usize = 3_000;
 
-/// The page's data; keys are those of the script.
+/// The replay page's data. The field names are those that the script reads.
 #[derive(Serialize)]
 pub(super) struct Story {
     pub(super) head: Head,
@@ -63,7 +63,7 @@ pub(super) struct Story {
     left: usize,
 }
 
-/// What the page opens with.
+/// The page header: title, verdict, and what identifies and reproduces the run.
 #[derive(Serialize)]
 pub(super) struct Head {
     pub(super) title: String,
@@ -95,15 +95,15 @@ struct Table {
 #[derive(Serialize)]
 struct Node {
     name: String,
-    /// Its pool; empty for masters.
+    /// The node pool's name. Empty for a control-plane node.
     pool: String,
-    /// Whose place it takes, or -1.
+    /// The index of the control-plane position that the node fills, or -1 for a worker.
     master: i64,
-    /// At the start.
+    /// The node's initial Kubernetes version.
     version: String,
-    /// There from the start.
+    /// Whether the node exists at the start of the run.
     first: bool,
-    /// Ready pods at the start.
+    /// The number of ready pods on the node at the start of the run.
     pods: usize,
 }
 
@@ -119,11 +119,11 @@ struct Pod {
 struct App {
     name: String,
     ready: i64,
-    /// Nodes whose rules for it are told of.
+    /// The nodes whose kube-proxy rule updates for this workload are in the trace.
     proxies: Vec<u32>,
 }
 
-/// The story of a run.
+/// Collects the replay page's data for a run.
 pub(super) fn of(outcome: &Outcome, trace: &Trace, command: &str) -> Story {
     let detail = trace.names.pods.len() <= PODS_MAX;
     let lanes = lanes(outcome, trace);
@@ -245,7 +245,8 @@ fn nodes(trace: &Trace) -> Vec<Node> {
     let node = |(node, name): (NodeId, &String)| {
         let master = trace.names.master_of.get(node).copied().flatten();
         let at_end = trace.versions.get(node).copied();
-        // What registers again in its place was of the older version before.
+        // A node that registers again without being launched was upgraded in place, so it started at the oldest
+        // version.
         let version = if registers[node.index()] && !launched[node.index()] { from.or(at_end) } else { at_end };
         Node {
             name: text(name),
