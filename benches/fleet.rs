@@ -1,8 +1,7 @@
-//! What the roll of a large fleet costs: 5,000 nodes, 150,000 pods, once.
+//! Measures the time and memory of one simulated upgrade of a cluster with 5,000 nodes and 150,000 pods.
 //!
-//! `cargo bench --bench fleet`; with `-- 13` the fleet has 13 times as many nodes and apps. Words such as
-//! `strategy.max_surge=100` change the scenario, as `--set` does.
-//! The most memory that the process had is what the operating system says (Linux only).
+//! Run with `cargo bench --bench fleet`. Append `-- 13` for 13 times as many nodes and workloads. Arguments such as
+//! `strategy.max_surge=100` override scenario keys, as `--set` does. Peak memory is reported on Linux only.
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -10,7 +9,7 @@ use std::time::Instant;
 use rollproof::scenario;
 use rollproof::sim::{self, Watch};
 
-/// Workers and pods of the fleet.
+/// The number of worker nodes and pods in the unscaled scenario.
 const NODES: u64 = 5_000;
 const PODS: u64 = 150_000;
 
@@ -44,7 +43,7 @@ fn main() {
     outcome.reasons.iter().for_each(|reason| println!("{}: {}", reason.law, reason.message));
 }
 
-/// The fleet with so many times its workers and apps.
+/// Multiplies the scenario's worker nodes and workloads by `times`.
 fn multiplied(text: &str, times: u64) -> String {
     let app = text.lines().find_map(|line| line.strip_prefix("app-002")).expect("it has a second app");
     let apps = text.matches("replicas = 500").count() as u64;
@@ -53,7 +52,7 @@ fn multiplied(text: &str, times: u64) -> String {
     text.replace(&format!("count = {NODES}"), &format!("count = {}", NODES * times))
 }
 
-/// The process's largest resident set.
+/// The peak resident set size of this process.
 fn peak_bytes() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;

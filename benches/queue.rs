@@ -1,7 +1,8 @@
-//! What the machinery of a run costs: a pop and a push of the event queue, and a keyed draw.
+//! Microbenchmarks of the engine: a pop and push on the event queue, and keyed random sampling.
 //!
-//! `cargo bench --bench queue`. The hold model keeps the number of pending events: the earliest leaves and one comes
-//! a random time later. The binary heap of the standard library, over the same keys, stands beside for comparison.
+//! Run with `cargo bench --bench queue`. The classic "hold" benchmark keeps the queue's size constant: it pops the
+//! earliest event and pushes one a random time later. The standard library's binary heap, with the same keys, is the
+//! baseline.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -14,10 +15,10 @@ use rollproof::engine::{Draws, Queue};
 /// An event of 16 bytes.
 type Event = [u64; 2];
 
-/// Increments drawn beforehand, so that their cost does not count; a power of two.
+/// The number of delays, a power of two. They are sampled in advance, so that sampling is not timed.
 const INCREMENTS: usize = 1 << 20;
 
-/// Pending events: one small run, a large cluster, and far beyond.
+/// Queue sizes, from that of a small run to far beyond that of a large cluster.
 const PENDING: [usize; 4] = [50, 1_000, 100_000, 10_000_000];
 
 fn main() {
@@ -28,14 +29,14 @@ fn main() {
     criterion.final_summary();
 }
 
-/// Exponential increments of one second.
+/// Exponentially distributed delays with a mean of one second.
 fn exponential() -> Vec<Span> {
     let draws = Draws::new(1, 1);
     let wait = |i| (draws.at(0, Name(0), i).exponential() * 1e9) as u64;
     (0..INCREMENTS as u64).map(|i| Span::nanos(wait(i))).collect()
 }
 
-/// Half calls of 5 ms, half timers of 10 s.
+/// Delays that resemble a cluster's: half are 5 ms API calls, and half are 10 s timers.
 fn kubernetes() -> Vec<Span> {
     let draws = Draws::new(2, 1);
     let increment = |i| if draws.at(0, Name(0), i).below(2) == 0 { Span::millis(5) } else { Span::secs(10) };

@@ -1,6 +1,8 @@
-//! What whole runs cost: the book's upgrade, many seeds of it side by side, a roll of 500 nodes and 15,000 pods.
+//! Benchmarks of whole runs: the `book-ch18` scenario, a parallel sweep over its seeds, and an upgrade of 500 nodes
+//! with 15,000 pods.
 //!
-//! `cargo bench --bench runs`. Figures are for this machine; the exact counts of events stand in `tests/model/cost.rs`.
+//! Run with `cargo bench --bench runs`. Times depend on the hardware; `tests/model/cost.rs` checks the event counts,
+//! which do not.
 
 use std::hint::black_box;
 use std::path::PathBuf;
@@ -10,7 +12,7 @@ use rollproof::scenario::{self, Scenario};
 use rollproof::sim::{self, Watch};
 use rollproof::strategy::CATALOG;
 
-/// Seeds of one sweep: a tenth of the 10,000 that the target speaks of.
+/// Seeds per sweep: a tenth of the 10,000 in the performance target.
 const SEEDS: u64 = 1_000;
 
 fn main() {
@@ -31,7 +33,7 @@ fn main() {
         });
     }
     group.finish();
-    // No strategy may make the book's upgrade slower than 3 ms of one core.
+    // Performance target: with any strategy, one run of `book-ch18` takes at most 3 ms on one core.
     let mut group = criterion.benchmark_group("strategy");
     group.sample_size(20);
     for name in CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| *name != "plan") {
@@ -55,12 +57,12 @@ fn main() {
     criterion.final_summary();
 }
 
-/// A shipped scenario.
+/// Loads a shipped scenario.
 fn load(name: &str) -> Scenario {
     load_with(name, None)
 }
 
-/// A shipped scenario, perhaps under another strategy.
+/// Loads a shipped scenario, optionally with another strategy.
 fn load_with(name: &str, strategy: Option<&str>) -> Scenario {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios").join(format!("{name}.toml"));
     match scenario::load(&path, &[], strategy) {

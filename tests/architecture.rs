@@ -1,11 +1,11 @@
-//! The shape of the code, as a test: floors import only downward, components never import one another, functions fit a
-//! screen, files hold one idea.
+//! Checks the code's structure: layers import only lower layers, simulated components never import one another, and
+//! functions and files stay within their size limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Floors from the lowest up. Folders on one line are walls that never import one another.
+/// The layers of top-level modules, lowest first. Modules in the same layer must not import one another.
 const FLOORS: &[&[&str]] = &[
     &["base"],
     &["engine"],
@@ -57,7 +57,7 @@ fn floor_of(package: &str) -> Option<usize> {
     FLOORS.iter().position(|floor| floor.contains(&package))
 }
 
-/// The packages (first folder, or file name) that a piece of code names by `crate::...` or `rollproof::...`.
+/// The top-level modules that source text refers to with `crate::...` or `rollproof::...`.
 fn packages_named(text: &str) -> BTreeSet<String> {
     let mut named = BTreeSet::new();
     for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
@@ -135,14 +135,14 @@ fn packages_form_no_circle() {
     }
 }
 
-/// Whether a line begins a function, however it is seen from outside.
+/// Whether a line starts a function definition, with any visibility or qualifier.
 fn begins_function(code: &str) -> bool {
     let before: Vec<&str> = code.split_whitespace().take_while(|word| *word != "fn").collect();
     before.len() < code.split_whitespace().count()
         && before.iter().all(|word| word.starts_with("pub") || matches!(*word, "const" | "async" | "unsafe"))
 }
 
-/// A catalogue names its records, so a record that named its catalogue would tie all of them in one circle.
+/// The fault and strategy catalogues import their entries, so an entry that imported its catalogue would form a cycle.
 #[test]
 fn records_do_not_know_their_catalogue() {
     let mut wrong = Vec::new();

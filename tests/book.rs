@@ -1,11 +1,12 @@
-//! The main job: the book's upgrade, seed by seed, and what its variations show.
+//! Tests the reference scenario `book-ch18`, a kOps upgrade of three control-plane nodes and three workers, and its
+//! variations.
 
 mod common;
 
 use common::{assert_conserved, finished, load, run};
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 
-/// Units in the order in which they were drained or replaced.
+/// The nodes in the order in which they were replaced.
 fn order(outcome: &Outcome) -> Vec<&str> {
     let mut units: Vec<&str> = Vec::new();
     for step in outcome.upgrade.steps.iter().filter(|step| step.phase == "transition") {

@@ -1,4 +1,5 @@
-//! The comparison with a measured cluster: what fits is let through, what does not is refused, in both directions.
+//! Tests the comparison with measured clusters: matching measurements fit, and distorted measurements or models are
+//! rejected.
 
 use rollproof::fidelity::experiments::{CATALOG, find};
 use rollproof::fidelity::judge::{FAMILY_ERROR, Measured, Sample, judge};
@@ -8,7 +9,7 @@ use rollproof::fidelity::row::{Aspect, Unit};
 use rollproof::fidelity::{MEASURED, Work, cases, compare};
 use serde_json::Value;
 
-/// Seeds of each setting: enough for rows of four repetitions to be refused, and fast.
+/// Seeds per configuration: few enough to be fast, but enough to reject a metric with four repetitions.
 const SEEDS: u64 = 60;
 
 fn lines(files: &[&str]) -> Vec<Line> {
@@ -26,14 +27,14 @@ fn rows(found: &Fidelity) -> impl Iterator<Item = &Figure> {
     found.families.iter().flat_map(|family| &family.settings).flat_map(|setting| &setting.rows)
 }
 
-/// The smallest p-value of rows of this name.
+/// The smallest p-value among the metrics with this name.
 fn least_p(found: &Fidelity, name: &str) -> f64 {
     rows(found).filter(|row| row.name == name).filter_map(|row| row.p).fold(1.0, f64::min)
 }
 
-/// Every time of a result three times as late or as long; counts stay.
+/// Multiplies every time and duration in a measured result by three. Counts are unchanged.
 fn tripled(value: &mut Value, inside: &str) {
-    /// What counts things.
+    /// The keys whose values are counts, not times.
     const COUNTS: [&str; 9] =
         ["counts", "sent", "pods_drained", "retries429", "failed", "slow", "api_sent", "api_failed", "api_slow"];
     match value {
@@ -44,7 +45,7 @@ fn tripled(value: &mut Value, inside: &str) {
         Value::Object(entries) => {
             let drained = entries.contains_key("retries429");
             for (key, item) in entries.iter_mut().filter(|(key, _)| !COUNTS.contains(&key.as_str())) {
-                // A drain's `pods` is their number.
+                // In a drain's result, `pods` is a count.
                 if !(drained && key == "pods") && key != "endpoints" && key != "api_bad" {
                     tripled(item, key);
                 }
@@ -54,7 +55,7 @@ fn tripled(value: &mut Value, inside: &str) {
     }
 }
 
-/// Requests of two kinds change their names.
+/// Swaps the measurements of two request outcomes, such as `refused` and `timeout`.
 fn swapped(line: &mut Line, one: &str, other: &str) {
     let Some(load) = line.result.get_mut("load").and_then(Value::as_object_mut) else { return };
     for part in ["counts", "first", "last"] {
@@ -117,14 +118,15 @@ fn swapped_causes_are_refused_by_the_very_rows_that_were_swapped() {
     assert!(!found(wrong, 200, 0).fits);
 }
 
-/// Rows of a law that is known: `simulated` uniform over 10 s wide by `wide`, two repetitions measured of the true one.
+/// `count` synthetic metrics, each with three measurements from a uniform distribution that is 10 s wide. The simulated
+/// distribution is `wide` times as wide.
 fn known(wide: f64, count: usize) -> Vec<Sample> {
     let row = |number: usize| {
         let value = |place: f64| 20.0 + (place - 0.5) * 10.0;
         let measured = (0..3).map(|rep| Measured {
             repetition: number * 3 + rep,
             judged: true,
-            // Places spread evenly over all rows, in no order.
+            // Spread the quantiles evenly over all metrics, in scrambled order.
             value: Some(value(((number * 3 + rep) * 37 % (3 * count)) as f64 / (3 * count) as f64)),
         });
         let simulated = (0..400).map(|seed| Some(20.0 + (value(f64::from(seed) / 400.0) - 20.0) * wide));
@@ -146,7 +148,8 @@ fn a_model_too_wide_is_refused_by_coverage_and_beyond_measure_by_each_row() {
     let (true_model, wide, endless) = (judge(&known(1.0, 20)), judge(&known(2.5, 20)), judge(&known(10.0, 20)));
     assert!(true_model.figures.iter().all(|row| row.verdict == Verdict::Fits));
     assert!(true_model.coverage.iter().all(|test| test.fits), "{:?}", true_model.coverage);
-    // Two and a half times as wide: no row is off, each may be as wide, and yet far too much lies inside.
+    // At 2.5 times the true width, each metric passes on its own, but far too many values fall inside the central
+    // interval.
     assert!(wide.figures.iter().all(|row| row.verdict == Verdict::Fits));
     let half = wide.coverage.iter().find(|test| test.percent == 50).expect("it is tested");
     assert!(!half.fits && half.p_many < FAMILY_ERROR && half.p_few > 0.5, "{half:?}");
@@ -160,7 +163,7 @@ fn a_model_too_narrow_is_refused_by_coverage() {
     assert!(!most.fits && most.p_few < FAMILY_ERROR, "{most:?}");
 }
 
-/// Timers that fire late by `late`, in a model that is exact to a tenth of it.
+/// Synthetic metrics whose measurements are `late` seconds behind a simulated timer that varies by less than 1 ms.
 fn late_timers(late: f64) -> Vec<Sample> {
     let mut samples = known(1.0, 20);
     for sample in &mut samples {
@@ -201,7 +204,7 @@ fn threads_and_the_order_of_experiments_change_nothing() {
     assert_eq!(names(&one), names(&found(turned, 20, 2)));
 }
 
-/// The simulated median of rows of an experiment under these parameters.
+/// The simulated medians of the named metrics of an experiment with these parameters.
 fn medians<const N: usize>(experiment: &str, params: &str, names: [&str; N]) -> [f64; N] {
     let result = r#"{"load": {"counts": {"ok": 1, "refused": 0, "reset": 0, "timeout": 0}, "sent": 1},
         "members": {"m1": {"longest_ok_gap": [1.0, 0.0], "failed": 1, "failed_sent": [0.0, 1.0], "fail_after": 7}}}"#;
@@ -210,7 +213,7 @@ fn medians<const N: usize>(experiment: &str, params: &str, names: [&str; N]) -> 
     names.map(|name| rows(&found).find(|row| row.name == name).and_then(|row| row.median).expect(name))
 }
 
-/// Parameters of a rolling restart.
+/// The parameters of a rolling restart experiment, as JSON.
 fn rollout(prestop: u32, keepalive: bool, mode: &str) -> String {
     format!(
         r#"{{"rps": 200, "secs": 28, "replicas": 4, "mode": "{mode}", "keepalive": {keepalive}, "prestop": {prestop}}}"#
@@ -224,7 +227,7 @@ fn other_values_of_parameters_are_honoured() {
     assert!((900.0..=1000.0).contains(&ok), "{ok} of 1000");
 }
 
-// The measured pairs: 21 to 38 refused and 48 to 140 into black holes without a hook, none with one of 5 s.
+// Measured: 21 to 38 refused and 48 to 140 black-holed requests without a preStop hook, and none with a 5 s hook.
 #[test]
 fn a_hook_of_five_seconds_saves_what_a_rolling_restart_loses() {
     let names = ["ok", "refused", "black hole"];
@@ -233,7 +236,8 @@ fn a_hook_of_five_seconds_saves_what_a_rolling_restart_loses() {
     assert_eq!(medians("rollout", &rollout(5, false, "abrupt"), names), [5600.0, 0.0, 0.0]);
 }
 
-// Measured: 2 to 6 refused and none into black holes on kept-alive connections, against 21 to 38 and 48 to 140.
+// Measured: 2 to 6 refused and no black-holed requests on keep-alive connections, against 21 to 38 and 48 to 140 on new
+// ones.
 #[test]
 fn new_connections_lose_ten_times_as_much_as_kept_alive_ones() {
     let names = ["refused", "cut", "black hole"];
@@ -243,7 +247,8 @@ fn new_connections_lose_ten_times_as_much_as_kept_alive_ones() {
     assert!(kept.iter().sum::<f64>() * 5.0 < new.iter().sum::<f64>(), "{kept:?} against {new:?}");
 }
 
-// Measured: 2 to 29 cut when a process exits at once, 0 to 5 when it finishes what it has; refused are as many.
+// Measured: 2 to 29 requests are reset if the process exits immediately, and 0 to 5 if it finishes them. The number
+// refused is the same.
 #[test]
 fn a_graceful_exit_cuts_less_and_refuses_as_many() {
     let names = ["refused", "cut"];
@@ -253,7 +258,8 @@ fn a_graceful_exit_cuts_less_and_refuses_as_many() {
     assert!((graceful[0] / abrupt[0] - 1.0).abs() < 0.35, "{abrupt:?} against {graceful:?}");
 }
 
-// Measured: 1.05 to 1.59 s after SIGKILL, 0.04 to 0.07 s after SIGTERM. That pre-vote shortens the longest: probes.rs.
+// Measured: a gap of 1.05 to 1.59 s after SIGKILL, and 0.04 to 0.07 s after SIGTERM. `model/probes.rs` tests the effect
+// of pre-vote.
 #[test]
 fn sigterm_of_the_etcd_leader_costs_a_twentieth_of_what_sigkill_costs() {
     let names = ["longest gap", "puts failed"];
@@ -316,7 +322,7 @@ mod page {
     use rollproof::report::look::Look;
     use rollproof::report::{fidelity_plot, fidelity_text, json};
 
-    /// A page whose figures no model can change: rows of a known law, as measured and as judged.
+    /// A report of synthetic metrics, whose numbers do not depend on the model.
     fn fixed() -> Fidelity {
         let mut samples = super::known(1.0, 3);
         samples[1].simulated.iter_mut().for_each(|value| *value = value.map(|value| value - 15.0));

@@ -1,6 +1,6 @@
-//! What a run of a fixed seed leaves behind, as files that a reviewer can read: the text, the JSON, the drawing.
+//! Snapshots of the text report, JSON result and SVG timeline of one run with a fixed seed.
 //!
-//! `INSTA_UPDATE=always cargo test --test golden` writes them anew.
+//! Update them with `INSTA_UPDATE=always cargo test --test golden`.
 
 use std::process::Command;
 

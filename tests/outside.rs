@@ -1,5 +1,5 @@
-//! The packaged crate as a crate outside uses it: packed, unpacked, and compiled against without a network. That crate's
-//! own tests run here, with the library that is built already.
+//! Packages this crate, unpacks it, and checks offline that the example crate in `tests/outside` compiles against it.
+//! The example's own tests run as part of this binary, against the library that is already built.
 #![cfg(feature = "proptest")]
 
 extern crate self as outside;
@@ -28,19 +28,19 @@ fn cargo(folder: &Path) -> Command {
     command
 }
 
-/// The package, unpacked.
+/// Runs `cargo package`, unpacks the archive under `work`, and returns its directory.
 fn unpacked(work: &Path) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let pack = ["package", "--no-verify", "--allow-dirty", "--offline", "--quiet", "--target-dir"];
     done(cargo(root).args(pack).arg(work.join("pack")));
     let name = concat!("rollproof-", env!("CARGO_PKG_VERSION"));
     let archive = work.join("pack/package").join(format!("{name}.crate"));
-    // As of now, so that a build of an older package is not taken for one of this.
+    // `-m` sets the files' modification time to now, so that cargo does not reuse the build of an older package.
     done(Command::new("tar").arg("-xmzf").arg(archive).arg("-C").arg(work));
     work.join(name)
 }
 
-/// The files of `tests/outside`, with the path of the package in place of the repository's.
+/// Copies `tests/outside` under `work`, and points its dependency at the unpacked package instead of the repository.
 fn copied(work: &Path, package: &Path) -> PathBuf {
     let (from, to) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/outside"), work.join("outside"));
     for folder in ["src", "tests"] {
@@ -53,7 +53,7 @@ fn copied(work: &Path, package: &Path) -> PathBuf {
     assert!(manifest.contains("path = \"../..\""), "{manifest}");
     let manifest = manifest.replace("\"../..\"", &format!("{:?}", package.display().to_string()));
     fs::write(to.join("Cargo.toml"), manifest).expect("it is written");
-    // The versions that are here already: nothing is fetched.
+    // Reuse the lock file, so that nothing has to be downloaded.
     fs::copy(Path::new(env!("CARGO_MANIFEST_DIR")).join("Cargo.lock"), to.join("Cargo.lock")).expect("it is copied");
     to
 }

@@ -1,5 +1,5 @@
-//! Planted flaws: a search over any plans, the same on every machine, finds each, and makes it a short scenario in which
-//! nothing but the flaw is to blame: it is refuted, and the same scenario with the flaw mended holds.
+//! A deterministic property-based search over random scenarios finds each known flaw and shrinks it to a short
+//! scenario. The flaw must be the only cause: the scenario is refuted, and holds once the flaw is fixed.
 
 use proptest::test_runner::TestCaseError;
 use rollproof::api::cases::{Case, cases, cases_with_faults};
@@ -12,7 +12,7 @@ const LINES: usize = 25;
 
 struct Flaw {
     name: &'static str,
-    /// Whether the app `web`, in its lines of the scenario, or the strategy has it.
+    /// Whether a scenario's TOML has this flaw, in the `web` workload or the strategy.
     has: fn(&str) -> bool,
     mended: &'static [&'static str],
 }
@@ -62,13 +62,13 @@ const FLAWS: &[Flaw] = &[
     },
 ];
 
-/// The lines of the app `web`.
+/// The `[app.web]` table of a scenario's TOML.
 fn web(toml: &str) -> &str {
     let from = toml.find("[app.web]").map_or("", |at| &toml[at..]);
     from.find("\n\n").map_or(from, |end| &from[..=end])
 }
 
-/// Fails where the flaw alone is to blame.
+/// The searched property. It fails if the scenario has the flaw, is refuted, and holds once the flaw is fixed.
 fn is_not_to_blame(flaw: &Flaw, case: &Case) -> Result<(), TestCaseError> {
     if !(flaw.has)(&case.toml()) || case.run()?.verdict != Verdict::Refuted {
         return Ok(());
@@ -129,7 +129,7 @@ fn a_property_that_holds_passes_all_its_cases() {
 #[test]
 fn plans_under_faults_are_valid_and_the_fault_to_blame_is_all_that_shrinking_leaves() {
     let search = Search::new("under-faults").cases(CASES).folder(env!("CARGO_TARGET_TMPDIR")).fewest_keys();
-    // With three masters, a member that stops while another is replaced breaks the quorum.
+    // With three control-plane nodes, an etcd member that stops while another is being replaced breaks quorum.
     let breaks = |case: &Case| case.run().is_ok_and(|outcome| outcome.etcd.is_some_and(|etcd| etcd.quorum_breaks > 0));
     let found = search.find(&cases_with_faults(2), |case| {
         let sound = case.with(&["fault=[]", "objective.laws=['etcd-quorum']"])?;

@@ -1,4 +1,4 @@
-//! What holds of every run, over random scenarios: clusters, strategies, manners, clients, faults.
+//! Properties of every run, tested on random clusters, strategies, workloads, clients and faults.
 
 mod common;
 #[path = "properties/plans.rs"]
@@ -15,14 +15,14 @@ use rollproof::sim::{self, Finished, InternalError, Watch};
 use rollproof::strategy::{CATALOG, Target};
 use rollproof::world::fact::Fact;
 
-/// More events than any of these small plans may need in its six hours, traffic aside.
+/// An upper bound on the events of these small scenarios in six simulated hours, excluding traffic.
 const EVENTS_MAX: u64 = 300_000;
 
-/// More events than one try of a request may need where it is simulated by itself.
+/// An upper bound on the events of one request attempt in per-request mode.
 const EVENTS_OF_A_TRY: u64 = 8;
 
-/// 64 cases unless `PROPTEST_CASES` asks for another number, the same ones unless `PROPTEST_RNG_SEED` asks for others;
-/// nothing is written into the tree.
+/// 64 cases with a fixed seed, unless `PROPTEST_CASES` or `PROPTEST_RNG_SEED` is set. Failures are not written to the
+/// source tree.
 fn config() -> ProptestConfig {
     let asked = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
     let seed = std::env::var("PROPTEST_RNG_SEED").ok().and_then(|seed| seed.parse().ok());
@@ -37,7 +37,7 @@ fn parsed(text: &str) -> Scenario {
     }
 }
 
-/// One run with its history; `None` where the pods do not fit into the cluster.
+/// Runs one seed with a trace. Returns `None` if the cluster never becomes healthy, as when the pods do not fit.
 fn try_run(scenario: &Scenario, seed: u64) -> Option<Finished> {
     match sim::run(scenario, seed, Watch { trace: true, ..Watch::default() }) {
         Ok(finished) => Some(finished),
@@ -132,7 +132,7 @@ fn assert_history_is_in_order(outcome: &Outcome, trace: &Trace) {
     }
 }
 
-/// A machine that runs at the end of a completed upgrade has the version that its group was to get.
+/// Asserts that every node that is running after a completed upgrade has its group's target version.
 fn assert_upgraded(scenario: &Scenario, trace: &Trace) {
     let mut off = vec![false; trace.versions.len()];
     for record in &trace.records {
@@ -151,7 +151,7 @@ fn assert_upgraded(scenario: &Scenario, trace: &Trace) {
     }
 }
 
-/// All that is not about requests.
+/// The parts of an outcome that do not concern requests.
 fn without_requests(outcome: &Outcome) -> impl PartialEq + std::fmt::Debug + use<> {
     let outcome = outcome.clone();
     let upgrade = (outcome.upgrade.result, outcome.upgrade.seconds, outcome.upgrade.blocker, outcome.upgrade.steps);
@@ -159,7 +159,7 @@ fn without_requests(outcome: &Outcome) -> impl PartialEq + std::fmt::Debug + use
     (upgrade, outcome.etcd, outcome.api, outcome.pods, outcome.cost, counts)
 }
 
-/// The two runs of changed plans, where both fit into the cluster.
+/// Runs two scenarios with the same seed. Returns `None` unless both clusters become healthy.
 fn pair(one: &Plan, other: &Plan, seed: u64) -> Option<(Outcome, Outcome)> {
     let run = |plan: &Plan| try_run(&parsed(&plan.toml()), seed).map(|finished| finished.outcome);
     Some((run(one)?, run(other)?))
@@ -178,7 +178,7 @@ proptest! {
         assert_verdict_has_its_reasons(&outcome);
         assert_steps_well_formed(&outcome);
         assert_history_is_in_order(&outcome, &trace);
-        // A plan of one's own may leave a group out, and some tools upgrade nothing.
+        // A custom plan may skip a node group, and some strategies upgrade nothing.
         let upgrades = CATALOG.iter().any(|tool| tool.entry.name == outcome.strategy && tool.target == Target::Needed);
         if upgrades && outcome.upgrade.result == UpgradeResult::Completed {
             assert_upgraded(&scenario, &trace);
@@ -241,8 +241,8 @@ proptest! {
         prop_assume!(pair.is_some());
         let Some((without, with)) = pair else { unreachable!("assumed") };
         prop_assert_eq!(without_requests(&without), without_requests(&with));
-        // A request that is under way at the end is told apart from one that its client has given up only where each is
-        // simulated by itself.
+        // Only per-request mode distinguishes requests that are in flight at the end from those that the client
+        // abandoned, so neither count is compared.
         let seen = |outcome: &Outcome| {
             let Requests { sent, lost, exposed_s, by_cause, .. } = outcome.requests.clone();
             (sent, lost, exposed_s, by_cause)
@@ -268,7 +268,7 @@ proptest! {
         let before = try_run(&parsed(&plan.toml()), seed);
         prop_assume!(before.is_some());
         let Some(Finished { outcome: before, .. }) = before else { unreachable!("assumed") };
-        // An app that is not back yet is waited for after the plan, up to the horizon.
+        // After the upgrade, the run waits for workloads to recover, possibly until the time limit.
         let ended = before.sim_seconds < plan.horizon_s();
         if ended && before.reasons.iter().all(|reason| reason.law != "limit") {
             let after = finished(&parsed(&plan.with_a_longer_horizon().toml()), seed, false).outcome;

@@ -1,8 +1,8 @@
-//! Every strategy on the book's cluster, and what each tool really does that its neighbours do not.
+//! Runs every strategy on the `book-ch18` cluster, and tests the behaviour that distinguishes each upgrade tool.
 //!
-//! Tests T1 to T12 hold what the orchestrators' sources say of them; kops' own (the end of a blocked drain in each kind
-//! of group, gates, eras) are also held on a small stage in `src/strategy/kops/tests.rs`. T11, an app whose new version
-//! never gets ready, waits for rollouts of new versions in the model.
+//! The expected behaviour comes from the tools' source code and documentation. `src/strategy/kops/tests.rs` also tests
+//! kOps in isolation (blocked drains in each kind of group, validation, older releases), and `tests/model` covers
+//! rollouts that never become Ready.
 
 #[path = "strategies/back.rs"]
 mod back;
@@ -26,12 +26,12 @@ use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 use rollproof::sim::{self, Finished, Watch};
 use rollproof::strategy::CATALOG;
 
-/// A shipped scenario with its own strategy, with overrides.
+/// Loads a shipped scenario with its own strategy, with overrides.
 fn load_own(name: &str, overrides: &[&str]) -> Scenario {
     common::load(name, overrides)
 }
 
-/// A shipped scenario under another strategy, with overrides.
+/// Loads a shipped scenario with another strategy, with overrides.
 fn load(name: &str, strategy: &str, overrides: &[&str]) -> Scenario {
     let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
     match scenario::load(&path(name), &overrides, Some(strategy)) {
@@ -57,13 +57,13 @@ fn laws(outcome: &Outcome) -> Vec<&str> {
     laws
 }
 
-/// Strategies that need no stages of the user's.
+/// The names of all strategies except `plan`, which needs user-defined stages.
 fn names() -> impl Iterator<Item = &'static str> {
     CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| *name != "plan")
 }
 
-/// Laws that a strategy breaks on the book's cluster, always or with some seeds, and where it stands that the real tool
-/// does so. No other strategy breaks any.
+/// The invariants that a strategy violates on `book-ch18`, on all seeds or some, with the source that shows that the
+/// real tool does so. Unlisted strategies violate none.
 struct Breaks {
     name: &'static str,
     laws: &'static [&'static str],
@@ -102,8 +102,8 @@ const BROKEN: [Breaks; 6] = [
         always: true,
         source: "kubespray playbooks/upgrade_cluster.yml: roles kubernetes/node (flush_handlers), then control-plane",
     },
-    // Its pools go together: where the master that runs the leading controller manager reboots just as a worker is
-    // drained, endpoints stay until another takes the lease, and that may take longer than the pod's hook.
+    // OpenShift upgrades its pools in parallel. If the node of the leading kube-controller-manager reboots while a
+    // worker is drained, endpoints are stale until the lease fails over, which can outlast the preStop hook.
     Breaks {
         name: "openshift-mco",
         laws: &["no-exposure", "no-loss"],
@@ -140,7 +140,7 @@ fn every_strategy_ends_on_the_book_with_a_verdict_and_breaks_no_law_but_its_own(
     }
 }
 
-/// `SEEDS` asks for another number of them.
+/// The environment variable `SEEDS` overrides the number of seeds.
 #[test]
 fn a_hundred_seeds_of_every_strategy_give_a_verdict_and_break_the_laws_that_are_listed_with_a_source() {
     let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(100);
@@ -160,7 +160,7 @@ fn a_hundred_seeds_of_every_strategy_give_a_verdict_and_break_the_laws_that_are_
             );
             broken.extend(found.into_iter().map(str::to_owned));
         }
-        // A law in the list that no seed breaks would excuse a breach to come.
+        // A listed invariant that no seed violates would hide a future regression.
         if broken.iter().ne(may_break(name)) {
             let source = BROKEN.iter().find(|breaks| breaks.name == name).map_or("no source", |breaks| breaks.source);
             wrong += &format!("{name}: {broken:?}, listed {:?} ({source})\n", may_break(name));
@@ -169,7 +169,7 @@ fn a_hundred_seeds_of_every_strategy_give_a_verdict_and_break_the_laws_that_are_
     assert!(wrong.is_empty(), "{wrong}");
 }
 
-/// The longest phase of this name, in seconds.
+/// The duration of the longest step in this phase, in seconds.
 fn longest(outcome: &Outcome, phase: &str) -> f64 {
     let spans = outcome.upgrade.steps.iter().filter(|step| step.phase == phase);
     spans.map(|step| step.end_s.unwrap_or(outcome.sim_seconds) - step.start_s).fold(0.0, f64::max)

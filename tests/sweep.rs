@@ -1,11 +1,11 @@
-//! Many seeds of every shipped scenario: for `.ci/soak sweeps`.
+//! Runs many seeds of the main shipped scenarios, for `.ci/soak sweeps`.
 
 mod common;
 
 use common::{assert_conserved, load, run};
 use rollproof::sim::outcome::Verdict;
 
-/// Scenarios that hold at every seed, and some that do not: their runs must break no invariant of the simulator.
+/// Each scenario, and whether it must hold on every seed. No run of any of them may fail the simulator's self-checks.
 const SCENARIOS: &[(&str, bool)] = &[
     ("book-ch18", true),
     ("five-masters", true),
@@ -26,7 +26,7 @@ fn no_seed_breaks_an_invariant_or_refutes_a_plan_that_holds() {
     for (name, holds) in SCENARIOS {
         let scenario = load(name, &[]);
         for seed in 1..=seeds {
-            // A broken invariant ends the run with an error, which `run` does not forgive.
+            // `run` panics if a self-check fails.
             let outcome = run(&scenario, seed);
             assert_conserved(&outcome);
             if *holds {

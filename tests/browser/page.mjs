@@ -1,4 +1,4 @@
-// Opens a run's page in headless Chromium and uses it as a reader would.
+// Opens a run's HTML replay page in headless Chromium and tests its controls and layout.
 //
 //   node page.mjs PAGE.html SCREENSHOTS/
 //
@@ -97,7 +97,7 @@ if (losses) {
   const lines = await page.$$eval("#chain li", (all) => all.map((one) => one.textContent));
   so("clicking a lost request shows its causal chain: " + lines.length + " lines", lines.length >= 4);
   so("the causal chain ends with the lost request", /lost/.test(lines[lines.length - 1] ?? ""));
-  // As kube-proxy on that client sees them: the picture that README shows.
+  // Take a screenshot of the endpoints as kube-proxy on the client's node sees them.
   await page.selectOption("#eyes", eyes[eyes.length - 1]);
   await page.$eval("#player", (player) => player.scrollIntoView());
   await page.screenshot({ path: shots + "/loss.png" });

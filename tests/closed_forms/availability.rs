@@ -1,9 +1,10 @@
-//! Members that fail and are repaired at exponential times: how often one is down, how often the quorum is lost.
+//! Checks how often an etcd member is down, and how often quorum is lost, if times to failure and repair are
+//! exponential.
 //!
-//! With a mean time to failure of 1/f and to repair of 1/r, a member is down for U = (1/r) / (1/f + 1/r) of the time.
-//! Members are independent, so two or three of three are down for 3 U^2 - 2 U^3 of it; when an upgrade holds one
-//! down, one or two of the other two are for 1 - (1 - U)^2 (any text on k-out-of-n systems, such as R. E. Barlow and
-//! F. Proschan, "Statistical Theory of Reliability and Life Testing", 1975).
+//! With a mean time to failure of 1/f and to repair of 1/r, a member is down for a fraction U = (1/r) / (1/f + 1/r) of
+//! the time. Members are independent, so at least two of three are down for 3 U^2 - 2 U^3 of the time. While an upgrade
+//! keeps one down, at least one of the other two is down for 1 - (1 - U)^2. Source: any text on k-out-of-n systems,
+//! such as R. E. Barlow and F. Proschan, "Statistical Theory of Reliability and Life Testing", 1975.
 
 use rollproof::base::{Name, Span, Time};
 use rollproof::engine::{Dist, Draws, Queue};
@@ -15,13 +16,14 @@ use crate::batches::Batches;
 use crate::course::{Course, Happening};
 
 const MEMBERS: usize = 3;
-/// Mean time to failure and to repair: down for a fifth of the time, so that both terms of the quorum's form count.
+/// Mean time to failure and to repair. A member is down a fifth of the time, so that both terms of the quorum formula
+/// matter.
 const UP: Span = Span::secs(400);
 const DOWN: Span = Span::secs(100);
 const U: f64 = 0.2;
 const BATCHES: usize = 400;
 
-/// Three members' lives: each is up, then down, for keyed exponential times.
+/// Samples the alternating, exponentially distributed up and down periods of three etcd members.
 struct Lives {
     draws: Draws,
     turns: [u64; MEMBERS],
@@ -31,7 +33,7 @@ impl Lives {
     fn new(seed: u64) -> Lives {
         Lives { draws: Draws::new(seed, 1), turns: [0; MEMBERS] }
     }
-    /// How long a member stays as it is; it is up at even turns.
+    /// Samples the length of a member's next period. Even-numbered periods are uptime.
     fn lasting(&mut self, member: usize) -> Span {
         let turn = self.turns[member];
         self.turns[member] += 1;
@@ -44,11 +46,11 @@ impl Lives {
     }
 }
 
-/// Shares of time, batch by batch.
+/// The fractions of time with a member down and with quorum lost, accumulated in batches.
 struct Shares {
     batch: Span,
     since: Time,
-    /// The batch that the run begins with.
+    /// The index of the current run's first batch.
     first: usize,
     down: Batches,
     lost: Batches,
@@ -58,7 +60,7 @@ impl Shares {
     fn new(batch: Span, batches: usize) -> Shares {
         Shares { batch, since: Time::ZERO, first: 0, down: Batches::new(batches), lost: Batches::new(batches) }
     }
-    /// Up to `now`, so many were up of those that live.
+    /// Records that `up` of the `living` members were up from the previous call until `now`.
     fn add(&mut self, now: Time, up: usize, living: usize) {
         while self.since < now {
             let index = self.since.nanos() / self.batch.as_nanos();
@@ -76,7 +78,7 @@ impl Shares {
     }
 }
 
-/// How long it takes until all members together have failed so many times.
+/// The expected time until the `living` members have failed `failures` times in total.
 fn lasting(failures: u64, living: usize) -> Span {
     (UP + DOWN) * (failures / living as u64)
 }
@@ -89,7 +91,7 @@ fn on_engine(living: usize, failures: u64) -> Shares {
     }
     let end = Time::ZERO + shares.batch * BATCHES as u64;
     while let Some(popped) = queue.pop().filter(|popped| popped.at < end) {
-        // The one that turns now was the other way until now.
+        // Count before toggling: the member that changes now was in its old state until this instant.
         let up = (0..living).filter(|member| lives.is_up(*member)).count();
         shares.add(popped.at, up, living);
         queue.push(popped.at + lives.lasting(popped.event), popped.event);
@@ -97,14 +99,15 @@ fn on_engine(living: usize, failures: u64) -> Shares {
     shares
 }
 
-/// Each world is a replication of its own, one batch long, after a tenth as long to forget how it began.
+/// Member failures per simulated cluster. Each cluster is an independent replication: one batch, after a warm-up of a
+/// tenth of a batch.
 const FAILURES_OF_A_WORLD: u64 = 300;
 
-/// The etcd component with its elections, as its own quorum facts tell it, in as many worlds as that takes.
+/// Measures the full etcd model, including elections, from its quorum events, over enough clusters to reach `failures`.
 fn in_worlds(living: usize, failures: u64) -> Shares {
     let worlds = (failures / FAILURES_OF_A_WORLD) as usize;
     let batch = lasting(FAILURES_OF_A_WORLD, living);
-    // The first batch of all is never looked at.
+    // Batch 0 stays empty, because confidence intervals ignore it.
     let mut shares = Shares::new(batch, worlds + 1);
     for world in 1..=worlds {
         shares.first = world;
@@ -113,7 +116,7 @@ fn in_worlds(living: usize, failures: u64) -> Shares {
     shares
 }
 
-/// One world. Other members than the `living` are stopped at the start and stay down.
+/// Simulates one cluster. Only the first `living` members run; the others are stopped at the start and stay down.
 fn in_world(living: usize, seed: u64, shares: &mut Shares) {
     let warm = Time::ZERO + shares.batch / 10;
     let end = warm + shares.batch;

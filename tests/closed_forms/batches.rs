@@ -1,12 +1,12 @@
-//! Intervals from batch means.
+//! Confidence intervals by the method of batch means.
 
 use rollproof::statistics::Interval;
 use statrs::distribution::{ContinuousCDF, StudentsT};
 
-/// What every closed form is held to.
+/// The confidence level at which simulated values are checked against closed-form results.
 pub const CONFIDENCE: f64 = 0.9999;
 
-/// Sums of a share's numerator and denominator over batches of equal length.
+/// The numerator and denominator of a ratio, summed over batches of equal length.
 #[derive(Clone, Debug)]
 pub struct Batches {
     sums: Vec<(f64, f64)>,
@@ -17,7 +17,8 @@ impl Batches {
         Batches { sums: vec![(0.0, 0.0); count] }
     }
 
-    /// Adds to batch `index`; what lies beyond the last is not counted.
+    /// Adds `of` to the numerator and `among` to the denominator of batch `index`. An index beyond the last batch is
+    /// ignored.
     pub fn add(&mut self, index: usize, of: f64, among: f64) {
         if let Some(sums) = self.sums.get_mut(index) {
             sums.0 += of;
@@ -25,7 +26,8 @@ impl Batches {
         }
     }
 
-    /// Where the true share lies. The error of a ratio of sums is that of its residuals, batch by batch.
+    /// The confidence interval of the ratio, from the variance of the batches' residuals. The first batch is discarded
+    /// as warm-up.
     pub fn interval(&self) -> Interval {
         let batches = &self.sums[1..];
         let count = batches.len() as f64;
@@ -39,7 +41,7 @@ impl Batches {
         Interval { low: share - half, high: share + half }
     }
 
-    /// Checks that `known` lies inside and that the interval is no wider than `width` times it.
+    /// Asserts that the confidence interval contains `known` and is no wider than `width` times `known`.
     pub fn assert_holds(&self, what: &str, known: f64, width: f64) {
         let interval = self.interval();
         println!("{what}: {known:.6}, simulated {:.6} to {:.6}", interval.low, interval.high);
@@ -52,7 +54,7 @@ impl Batches {
 fn the_interval_of_a_share_holds_it_as_often_as_it_says() {
     use rollproof::base::Name;
     use rollproof::engine::Draws;
-    // At 99.99 % none of 300 may miss, one would in 3 % of all cases; a tenth of the width misses most.
+    // At 99.99%, one of 300 intervals misses in only 3% of cases. Intervals a tenth as wide should mostly miss.
     let draws = Draws::new(5, 1);
     let (mut missed, mut missed_by_a_tenth) = (0, 0);
     for sample in 0..300 {

@@ -1,4 +1,4 @@
-//! A world on its own: its events in order, its facts, and alarms that a test sets.
+//! Steps a simulated cluster event by event without an upgrade tool, and lets a test schedule its own timers.
 
 use std::sync::Arc;
 
@@ -14,16 +14,17 @@ pub struct Course {
     pub world: World,
 }
 
-/// What a test has to do with.
+/// The result of processing one event.
 pub enum Happening {
-    /// Facts of one moment.
+    /// The trace events that it produced.
     Facts(Vec<Fact>),
-    /// An alarm that the test has set.
+    /// A timer that the test scheduled, by number.
     Alarm(usize),
 }
 
 impl Course {
-    /// A cluster of `masters` and one worker in steady state, with one pod of `web` and one client group.
+    /// A steady-state cluster with `masters` control-plane nodes, one worker and one `web` pod. `app` holds further
+    /// TOML for that workload.
     pub fn new(masters: u32, app: &str, change: impl FnOnce(&mut Spec), seed: u64) -> Course {
         let text = format!(
             r#"
@@ -52,12 +53,12 @@ impl Course {
         Course { world: World::begin(Arc::new(spec), seed).expect("there is room for one pod") }
     }
 
-    /// Sets an alarm of this number.
+    /// Schedules a timer with this number.
     pub fn alarm(&mut self, at: Time, number: usize) {
         self.world.effects().queue.push(at, Event::Fault(FaultId::from_index(number)));
     }
 
-    /// Steps one event, unless it comes after `until`.
+    /// Processes the next event. Returns `None` if there is none until `until`.
     pub fn next(&mut self, until: Time) -> Option<Happening> {
         if self.world.effects().queue.next_time()? > until {
             return None;
@@ -71,7 +72,7 @@ impl Course {
         })
     }
 
-    /// What observers have not heard yet.
+    /// Takes the trace events produced since the last call.
     pub fn facts(&mut self) -> Vec<Fact> {
         std::mem::take(&mut self.world.effects().facts)
     }

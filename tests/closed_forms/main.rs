@@ -1,14 +1,14 @@
-//! Closed forms as oracles: where probability theory knows the answer, the simulation must find it.
+//! Checks the simulation against closed-form results from probability theory.
 //!
-//! Each claim is made twice. On the *engine* (its queue, its keyed draws, its distributions, and a model of a few
-//! lines), at a million samples. On the *world* (the etcd component with its elections, the apps' processes and their
-//! per-request traffic), at a million requests for the queues and at fewer crashes for etcd, whose million is
-//! `#[ignore]`d and runs in `.ci/soak`. The known figure must lie in the simulated 99.99 % interval, and the interval
-//! must be narrow enough to tell it from a wrong one.
+//! Results are checked at two levels. The *engine* tests use only the event queue, random sampling and a model of a few
+//! lines, with a million samples. The *world* tests use the full etcd model, application processes and per-request
+//! traffic: a million requests for queueing, and fewer crashes for etcd, whose million-crash test is `#[ignore]`d and
+//! runs in `.ci/soak`. The exact value must lie in the simulated 99.99% confidence interval, and the interval must be
+//! narrow enough to reject a wrong value.
 //!
-//! Samples within a run depend on one another, so intervals come from the means of a few hundred batches, each many
-//! times longer than the model's memory, with Student's quantile; the first batch, which begins in a special state,
-//! is left out. Replications that share nothing are batches of any size.
+//! Samples within a run are correlated, so intervals use Student's t over the means of a few hundred batches, each much
+//! longer than the model's correlation time. The first batch is discarded as warm-up. Independent replications can be
+//! batches of any size.
 
 #![allow(clippy::print_stdout, reason = "each claim shows its figures")]
 

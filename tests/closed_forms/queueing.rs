@@ -1,9 +1,9 @@
-//! Requests that wait for one of c workers: Erlang's formulas.
+//! Checks a server with c worker threads against Erlang's formulas.
 //!
-//! Poisson arrivals of rate L, exponential service of rate M, c workers. Those who find all busy wait (A. K. Erlang's
-//! second formula) or go (his first), "Solution of some problems in the theory of probabilities of significance in
-//! automatic telephone exchanges", 1917. A client that waits no longer than its time-out lies between the two: the
-//! work ahead of it has the density L p(c-1) exp(-(cM - L) v) below the time-out (F. Baccelli and G. Hebuterne, "On
+//! Arrivals are Poisson with rate L, and service is exponential with rate M. A request that finds all workers busy
+//! either waits (Erlang C) or is rejected (Erlang B): A. K. Erlang, "Solution of some problems in the theory of
+//! probabilities of significance in automatic telephone exchanges", 1917. A client with a timeout lies between the two:
+//! below the timeout, the work ahead of it has the density L p(c-1) exp(-(cM - L) v) (F. Baccelli and G. Hebuterne, "On
 //! queues with impatient customers", Performance '81).
 
 use rollproof::base::{Name, Rate, Span, Time};
@@ -15,12 +15,12 @@ use crate::batches::Batches;
 use crate::course::Course;
 
 const BATCHES: usize = 250;
-/// Requests a second: 1.4 workers' worth for two workers, 0.7 of what they can do.
+/// Requests per second. This is an offered load of 1.4 on two workers, or 70% utilization.
 const ARRIVALS: u64 = 70;
 const SERVICE: Span = Span::millis(20);
 const WORKERS: u32 = 2;
 
-/// The probabilities that 0, 1, ..., c - 1 workers are busy, each times p0, and the offered load.
+/// The probabilities that 0, 1, ..., c - 1 workers are busy, each divided by p0, and the offered load.
 fn below_full() -> (Vec<f64>, f64) {
     let load = ARRIVALS as f64 * SERVICE.as_secs_f64();
     let mut terms = vec![1.0];
@@ -28,20 +28,20 @@ fn below_full() -> (Vec<f64>, f64) {
     (terms, load)
 }
 
-/// Who finds all workers busy and goes: Erlang B.
+/// The probability that a request finds all workers busy if such requests are rejected.
 fn lost() -> f64 {
     let (terms, load) = below_full();
     let full = terms[terms.len() - 1] * load / f64::from(WORKERS);
     full / (terms.iter().sum::<f64>() + full)
 }
 
-/// Who finds all workers busy and waits: Erlang C.
+/// The probability that a request finds all workers busy if such requests wait.
 fn waits() -> f64 {
     let used = below_full().1 / f64::from(WORKERS);
     lost() / (1.0 - used * (1.0 - lost()))
 }
 
-/// With a time-out: who waited and was not answered in time, and who was served at once and yet not in time.
+/// The probabilities that a request times out after queueing, and that it times out although it was served immediately.
 fn too_late(timeout: Span) -> (f64, f64) {
     let (terms, _) = below_full();
     let (arrivals, service, timeout) = (ARRIVALS as f64, 1.0 / SERVICE.as_secs_f64(), timeout.as_secs_f64());
@@ -57,7 +57,7 @@ fn too_late(timeout: Span) -> (f64, f64) {
     (density * (rest + served_late) / total, at_once * libm::exp(-service * timeout) / total)
 }
 
-/// Requests on the engine alone: whether each finds all workers busy, and how long it waits.
+/// A minimal multi-server queue that uses only the engine's event queue and random sampling.
 struct Desk {
     draws: Draws,
     queue: Queue<Step>,
@@ -80,7 +80,8 @@ impl Desk {
         let lasting = self.lasting("service", SERVICE, number);
         self.queue.push(now + lasting, Step::Leaves);
     }
-    /// Runs `requests`; those who find all busy wait if they are patient.
+    /// Simulates `requests` arrivals, which queue if `patient` and are otherwise rejected when all workers are busy.
+    /// Calls `met` with each request's number, whether all workers were busy, and its wait.
     fn run(seed: u64, requests: u64, patient: bool, mut met: impl FnMut(u64, bool, Span)) {
         let mut desk = Desk { draws: Draws::new(seed, 1), queue: Queue::new(), busy: 0, waiting: Default::default() };
         desk.queue.push(Time::ZERO, Step::Arrives(0));
@@ -142,7 +143,8 @@ fn as_many_requests_are_lost_as_erlang_says() {
     refused.assert_holds("engine, a request is lost", lost(), 0.03);
 }
 
-/// A pod of limited concurrency and per-request traffic in a whole world: shares of overload and of slow answers.
+/// Simulates a pod with limited concurrency in a full cluster. Returns the fractions of requests lost to overload and
+/// answered too slowly.
 fn in_world(timeout: Span, seed: u64) -> [Batches; 2] {
     let app = format!(
         r#"
@@ -181,7 +183,7 @@ fn in_world(timeout: Span, seed: u64) -> [Batches; 2] {
 
 #[test]
 fn an_app_of_limited_concurrency_loses_as_many_impatient_requests_as_erlang_says() {
-    // Nobody waits longer than a microsecond: who finds all workers busy is lost.
+    // With a timeout of one microsecond, a request that finds all workers busy is lost.
     let [overload, _] = in_world(Span::micros(1), 5);
     overload.assert_holds("app, a request is lost", lost(), 0.03);
 }

@@ -1,8 +1,9 @@
-//! The race of a deleted pod's listener against its address in the clients' rules.
+//! Checks the race between a deleted pod closing its listener and kube-proxy removing its endpoint.
 //!
-//! The listener closes after an exponential time of rate c, the rules follow after one of rate r, and requests come
-//! at rate L. The rules are later with probability c / (c + r), and then, having no memory, by an exponential time of
-//! rate r: L c / (r (c + r)) requests are refused on average, and none with probability 1 - c/(c + r) x L/(r + L).
+//! The listener closes after an exponential time of rate c, the endpoint is removed after one of rate r, and requests
+//! arrive at rate L. Removal comes later with probability c / (c + r), and then by an exponential time of rate r, since
+//! the distribution is memoryless. So L c / (r (c + r)) requests are refused on average, and none with probability 1 -
+//! c/(c + r) x L/(r + L).
 
 use rollproof::base::{Name, Span, Time};
 use rollproof::engine::{Dist, Draws, Queue};

@@ -1,4 +1,4 @@
-//! What people get wrong, through the command itself: every mistake is told, nothing is written, nothing hangs.
+//! Invalid input to the CLI: every mistake is reported, no output is written, and the command never hangs.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use crate::common;
 
-/// A command that still runs after this many looks, ten seconds, hangs: refusals take milliseconds.
+/// A command that is still running after this many polls (ten seconds) counts as hung. Rejecting input takes
+/// milliseconds.
 const LOOKS: u32 = 2_000;
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
-/// A folder with a scenario in it, and room for output.
+/// A temporary directory for a scenario file and the command's output.
 struct Desk {
     folder: tempfile::TempDir,
 }
@@ -30,14 +31,14 @@ impl Desk {
         path
     }
 
-    /// `rollproof run` with `--out` in this folder.
+    /// Runs `rollproof run` with `--out` in this directory.
     fn run(&self, scenario: &Path, more: &[&str]) -> Output {
         let mut command = rollproof();
         command.arg("run").arg(scenario).args(more).arg("--out").arg(self.path("out"));
         within_patience(command)
     }
 
-    /// Runs what must be refused, and returns what is said of it.
+    /// Asserts that `rollproof run` rejects the input cleanly with exit code 2, and returns its stderr.
     fn refusal(&self, scenario: &Path, more: &[&str]) -> String {
         let ended = self.run(scenario, more);
         let said = text(&ended.stderr);
@@ -50,7 +51,7 @@ impl Desk {
     }
 }
 
-/// What is said, without the breaks of its lines.
+/// Collapses line breaks and other whitespace into single spaces.
 fn unwrapped(said: &str) -> String {
     said.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -61,11 +62,11 @@ fn rollproof() -> Command {
     command
 }
 
-/// Waits for the end; a command that waits for something that never comes is a failure, not a test without end.
+/// Runs the command to completion, and panics if it hangs.
 fn within_patience(mut command: Command) -> Output {
     let mut child = command.spawn().expect("the command starts");
     let mut looks = 0;
-    // What is refused says little, so that no pipe fills before the end.
+    // The output is short, so the pipes cannot fill up before the command exits.
     while child.try_wait().expect("it can be waited for").is_none() && looks < LOOKS {
         looks += 1;
         std::thread::sleep(LOOK_EVERY);
@@ -85,7 +86,7 @@ fn shipped(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios").join(format!("{name}.toml"))
 }
 
-/// The smallest scenario that loads, with these lines after it.
+/// A minimal valid scenario, followed by the lines in `more`.
 fn small(more: &str) -> String {
     format!(
         "schema = 1\n[cluster]\nversion = {{ from = \"1.14.10\", to = \"1.15.7\" }}\n[strategy]\nname = \"kops-1.15\"\n\
@@ -165,7 +166,7 @@ fn bytes_that_are_no_text_are_refused() {
     }
 }
 
-/// `>` in Windows PowerShell writes UTF-16, and some editors put a mark before UTF-8.
+/// `>` in Windows PowerShell writes UTF-16, and some editors start UTF-8 with a byte order mark.
 #[test]
 fn a_scenario_means_the_same_in_each_encoding_that_it_is_saved_in() {
     let desk = Desk::new();
@@ -364,7 +365,7 @@ fn every_shipped_scenario_passes_check_and_its_printed_form_runs_the_same() {
         let printed = check(&["--resolved"]);
         assert_eq!(printed.status.code(), Some(0), "{path:?}: {}", text(&printed.stderr));
         if path.parent() != Some(&folder) {
-            // Scenarios for measurements are large; that they load is enough.
+            // The scenarios in subfolders include large benchmarks, so only check that they load.
             continue;
         }
         let desk = Desk::new();

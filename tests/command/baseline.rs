@@ -1,9 +1,9 @@
-//! A baseline in a repository: a change that makes a plan worse fails, one that does not passes.
+//! `prove --baseline`: a regression against the saved baseline fails, and an equal or better result passes.
 
 use std::path::Path;
 use std::process::Command;
 
-/// A small proof of the book's plan with these changes, held against `base.json` in the folder.
+/// Runs a short proof with the extra arguments `more`, and compares it with `base.json` in `home`.
 fn prove(home: &Path, more: &[&str]) -> (Option<i32>, String) {
     held_against("base.json", home, more)
 }

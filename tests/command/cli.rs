@@ -1,4 +1,4 @@
-//! The command as its users meet it: as a process.
+//! End-to-end tests that run the CLI as a process.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Output, Stdio};
@@ -19,7 +19,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).expect("output is UTF-8")
 }
 
-/// The least that a scenario needs.
+/// A minimal valid scenario.
 const PLAN: &str = r#"
 schema = 1
 [cluster]
@@ -33,7 +33,7 @@ replicas = 1
 name = "kops-1.15"
 "#;
 
-/// A scenario file in a folder of its own.
+/// Writes the minimal scenario to a temporary directory. Returns the directory and the file's path.
 fn plan() -> (tempfile::TempDir, String) {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("plan.toml");
@@ -80,7 +80,7 @@ fn a_missing_scenario_ends_with_2_and_names_the_file() {
     assert!(said.contains("no/such\\u{1b}[31m.toml") && !said.contains('\u{1b}'), "{said}");
 }
 
-/// Runs the command in a folder of its own, as somebody without a clone of the repository does.
+/// Runs the command in `folder`, outside the repository. Returns the exit code, stdout and stderr.
 fn elsewhere(folder: &tempfile::TempDir, arguments: &[&str]) -> (Option<i32>, String, String) {
     let ended = rollproof(arguments).current_dir(folder.path()).output().expect("the command starts");
     (ended.status.code(), text(&ended.stdout), text(&ended.stderr))
@@ -109,7 +109,7 @@ fn a_file_wins_over_the_shipped_scenario_of_its_name() {
         std::fs::write(folder.path().join(file), format!("name = \"{name}\"{PLAN}")).expect("it can be written");
         assert!(name_of("hops").starts_with(name), "{}", name_of("hops"));
     }
-    // What hides a name and is no scenario says how to get past it.
+    // If a directory shadows a shipped scenario's name, the error suggests the scenario's full path.
     std::fs::create_dir(folder.path().join("restore")).expect("there is room");
     let (code, _, said) = elsewhere(&folder, &["check", "restore"]);
     assert!(code == Some(2) && said.contains("did you mean `scenarios/restore.toml`?"), "{said}");
@@ -129,7 +129,7 @@ fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
         let (code, text, _) = elsewhere(&folder, &["init", "--from", full, "-"]);
         assert!(code == Some(0) && text.contains("# Question: ") && full.ends_with(name), "{text}");
     }
-    // Those of the folder here stand among them, each name once.
+    // Local scenarios are listed among the shipped ones, without duplicate names.
     std::fs::create_dir_all(folder.path().join("scenarios/ours")).expect("there is room");
     for file in ["hops", "team", "ours/one"] {
         let text = format!("about = \"Ours?\"{PLAN}");
@@ -142,13 +142,13 @@ fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
     assert_eq!(elsewhere(&folder, &["check", "ours/one"]).0, Some(0));
 }
 
-/// Runs the command with this on its standard input.
+/// Runs the command with `input` on stdin. Returns the exit code, stdout and stderr.
 fn piped(folder: &tempfile::TempDir, arguments: &[&str], input: &[u8]) -> (Option<i32>, String, String) {
     let mut command = rollproof(arguments);
     command.current_dir(folder.path()).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("the command starts");
     let mut stdin = child.stdin.take().expect("it is piped");
-    // Who has read enough closes the pipe.
+    // Ignore a broken pipe: the command may stop reading early.
     let _ = std::io::Write::write_all(&mut stdin, input);
     drop(stdin);
     let ended = child.wait_with_output().expect("it ends");
@@ -201,7 +201,7 @@ fn what_is_wrong_with_standard_input_is_said_as_of_a_file() {
 fn an_interrupt_ends_the_wait_for_standard_input() {
     let mut child = rollproof(&["check", "-"]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
     let input = child.stdin.take();
-    // It listens from its start; a signal before that ends it by itself.
+    // Wait until the command has installed its signal handler. An earlier SIGINT would simply kill it.
     std::thread::sleep(std::time::Duration::from_millis(300));
     let signal = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("Unix has kill");
     let ended = child.wait_with_output().expect("it ends");
@@ -314,7 +314,7 @@ fn a_reader_that_goes_away_ends_it_quietly() {
     for arguments in [&["list"][..], &["show", "kops"], &["--help"]] {
         let mut child =
             rollproof(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
-        // The pipe is closed before, or while, anything is written.
+        // Close the pipe before or while the command writes to it.
         drop(child.stdout.take());
         let ended = child.wait_with_output().expect("it ends");
         assert_eq!((ended.status.code(), text(&ended.stderr)), (Some(0), String::new()), "{arguments:?}");
@@ -333,7 +333,7 @@ fn a_result_that_does_not_reach_a_full_disk_ends_with_5() {
     assert!(text(&ended.stderr).contains("<stdout>"), "{}", text(&ended.stderr));
 }
 
-/// A run that would go on for long: an operator who never comes, and each request an event of its own.
+/// The run is long enough to interrupt: the upgrade starts after 20 hours, and every request is a separate event.
 #[test]
 #[cfg(unix)]
 fn an_interrupted_run_ends_with_130_and_leaves_nothing_half_written() {
@@ -348,7 +348,7 @@ fn an_interrupted_run_ends_with_130_and_leaves_nothing_half_written() {
     let mut child = command.spawn().expect("the command starts");
     let mut said = BufReader::new(child.stderr.take().expect("it is piped"));
     let mut line = String::new();
-    // It has begun once it says which seed it runs.
+    // The run has started once the command logs its seed.
     while !line.contains("seed 1") {
         line.clear();
         assert!(said.read_line(&mut line).expect("it is UTF-8") > 0, "it ended before it began");
@@ -363,7 +363,7 @@ fn an_interrupted_run_ends_with_130_and_leaves_nothing_half_written() {
     assert!(ended.stdout.is_empty() && !out.exists());
 }
 
-/// Measured fail-overs in a file of their own.
+/// Writes a file of measured leader failover times and returns its path.
 fn measured(folder: &std::path::Path, name: &str, seconds: &[f64], params: &str) -> String {
     let line = |(rep, secs): (usize, &f64)| {
         format!(

@@ -234,7 +234,7 @@ fn reordering_variants_changes_no_figure() {
     for_all(8, orders, |(variants, order)| {
         let figures = |found: Comparison| {
             let mut result: Value = serde_json::from_str(&json::render(&found)).expect("it is JSON");
-            // These repeat the input.
+            // These fields echo the input, so they depend on the order.
             (result["factors"], result["scenario"]) = (Value::Null, Value::Null);
             result
         };

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::common;
 
-/// Is part of every ConfigMap and environment value.
+/// A marker in every ConfigMap and environment value, for detecting leaks into the output.
 const MARKER: &str = "m4rker";
 
 struct Finished {
@@ -152,7 +152,7 @@ fn config_map() -> Value {
     object("v1", "ConfigMap", "settings", json!({ "data": data }))
 }
 
-/// The places of the import's warnings with this code.
+/// The locations of the import's warnings that have this code.
 fn warned(imported: &Value, code: &str) -> Vec<String> {
     let messages = imported["messages"].as_array().unwrap().iter().filter(|message| message["code"] == code);
     messages.map(|message| message["place"].as_str().unwrap().to_owned()).collect()

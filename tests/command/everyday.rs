@@ -1,4 +1,4 @@
-//! What people expect who come with their own files, shells and programs.
+//! Everyday use of the CLI: users' own files, shell integration and machine-readable output.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value as Json;
 
-/// A plan that loses requests while its one pod moves, without a name.
+/// An unnamed scenario that loses requests while its single pod is rescheduled.
 const PLAN: &str = r#"
 schema = 1
 [cluster]
@@ -29,7 +29,7 @@ rps = 20
 name = "kops-1.15"
 "#;
 
-/// The exit code, what stands on stdout, and what on stderr.
+/// Runs the command in `home`. Returns the exit code, stdout and stderr.
 fn rollproof(home: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
     let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(arguments).current_dir(home).output();
     let ran = ran.expect("the command starts");
@@ -43,7 +43,7 @@ fn home(name: &str, text: &str) -> tempfile::TempDir {
     home
 }
 
-/// The folder that the only run or proof below `out` has written.
+/// The result folder of the only run or proof under `out`.
 fn written(home: &Path) -> PathBuf {
     let folders = |path: &Path| -> Vec<PathBuf> {
         let entries = fs::read_dir(path).expect("it is there").flatten().map(|entry| entry.path());
@@ -86,7 +86,7 @@ fn the_command_in_a_report_makes_the_run_again_in_its_folder() {
     assert_eq!(digest(&written(&folder)), digest(&folder));
 }
 
-/// Five measured fail-overs of the scheduler.
+/// Five measurements of kube-scheduler failover as JSON lines, with this result key and host load.
 fn measured(key: &str, load: f64) -> String {
     let line = |secs: f64| {
         format!(
@@ -161,7 +161,7 @@ fn files_as_people_write_them_are_read_or_refused_with_the_cause() {
     }
 }
 
-/// A run that holds says nothing of a fault that did not happen in it.
+/// A fault that never fired must be reported, because the verdict says nothing about it.
 #[test]
 fn a_fault_whose_moment_never_comes_is_told() {
     let fault = |at: &str| format!("{PLAN}\n[[fault]]\nkind = \"api-cut\"\nat = \"{at}\"\n");
@@ -219,7 +219,7 @@ fn a_result_that_cannot_be_kept_is_shown_all_the_same() {
     assert_eq!((code, shown.as_str()), (Some(5), ""), "a part is nothing but its files");
 }
 
-/// Without its time this proof would go on for days.
+/// Without a time budget, this proof would run for days.
 #[test]
 fn a_proof_ends_with_its_time_and_what_is_accepted_of_it_is_marked_as_unfinished() {
     let home = home("plan.toml", PLAN);
@@ -231,7 +231,7 @@ fn a_proof_ends_with_its_time_and_what_is_accepted_of_it_is_marked_as_unfinished
     assert!(accepted.contains("\"unfinished\": true"), "{accepted}");
 }
 
-/// A node has two processors and 4 GiB here: what fits tells how amounts were understood.
+/// Each node has two CPUs and 4 GiB, so whether the pods fit shows how their quantities were parsed.
 #[test]
 fn amounts_mean_what_they_mean_to_kubernetes() {
     let fits = |resources: &str| {
@@ -250,7 +250,7 @@ fn amounts_mean_what_they_mean_to_kubernetes() {
     }
 }
 
-/// Whoever forgets the traffic gets no verdict on users that passes for one.
+/// A user who forgot to add traffic must not read HOLDS as "no requests are lost".
 #[test]
 fn a_plan_without_clients_says_that_nobody_asks() {
     let (apps, _) = PLAN.split_once("[[node_pool]]\nname = \"clients\"").expect("it is there");

@@ -38,7 +38,7 @@ spec:
     )
 }
 
-/// `web` calls `cart`.
+/// Manifests of two workloads, where `web` calls `cart`.
 fn shop() -> String {
     workload("Deployment", "web", "env: [{name: CART_ADDR, value: 'cart:80'}]") + &workload("Deployment", "cart", "")
 }

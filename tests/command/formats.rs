@@ -1,4 +1,4 @@
-//! Each form for other programs, read back by a reader that is not ours; names are text in all of them.
+//! Parses each output format with a third-party parser, and checks that names are escaped in all of them.
 
 use std::process::Command;
 
@@ -13,7 +13,7 @@ use crate::common::{finished, load};
 const ORIGIN: Origin<'_> =
     Origin { path: "plans/no pre stop.toml", command: "rollproof run 'no pre stop.toml' --seed 2" };
 
-/// Every form of a run.
+/// Renders a run in every output format, as (format name, text).
 fn rendered(scenario: &Scenario, seed: u64) -> Vec<(&'static str, String)> {
     let watch = rollproof::sim::Watch { trace: true, ..Default::default() };
     let finished = rollproof::prove::review::run(scenario, seed, watch).expect("the scenario runs");
@@ -79,7 +79,8 @@ fn tables_have_as_many_cells_in_each_row_and_add_up() {
     assert_eq!(whole.iter().map(|row| lost(row)).sum::<u64>(), parts.iter().map(|row| lost(row)).sum::<u64>());
 }
 
-/// Source: "Trace Event Format": a phase of one letter, a process, and microseconds for all but metadata.
+/// Source: "Trace Event Format": each event has a one-letter phase, a process id and, unless it is metadata, a time in
+/// microseconds.
 #[test]
 fn a_trace_has_a_slice_for_each_phase_and_times_that_fit() {
     let read: serde_json::Value = serde_json::from_str(&form("trace")).expect("it is JSON");
@@ -128,12 +129,12 @@ fn a_summary_for_a_pull_request_says_what_broke_and_how_to_see_it() {
     );
 }
 
-/// What a spreadsheet, a browser, a terminal or a Markdown page would act on.
+/// Names that a spreadsheet, browser, terminal or Markdown renderer would interpret.
 const HOSTILE: [&str; 7] =
     ["=cmd()", "+1|x", "<script>alert(1)</script>", "a|b`*[x](http://x)", "@everyone", "\u{1b}[31mred", "\"'&"];
 
-/// A run as a scenario with this name for everything would leave it. The reader of scenarios refuses most such names;
-/// nothing here relies on that.
+/// A run in which every name is replaced by `name`. The scenario parser rejects most such names, but the formats must
+/// not rely on that.
 fn named(name: &str) -> (Outcome, Trace) {
     let watch = rollproof::sim::Watch { trace: true, ..Default::default() };
     let finished = rollproof::prove::review::run(&load("no-prestop", &[]), 2, watch).expect("the scenario runs");
@@ -189,7 +190,7 @@ fn names_are_text_in_every_form() {
     }
 }
 
-/// Every text of a value.
+/// All strings inside a JSON value.
 fn strings(value: &serde_json::Value) -> Vec<&str> {
     match value {
         serde_json::Value::String(text) => vec![text],

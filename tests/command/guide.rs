@@ -13,11 +13,11 @@ use rollproof::guide::{PAGES, find};
 
 const README: &str = include_str!("../../README.md");
 
-/// Stands for the reader's `plans/upgrade.toml`. It has no workers, so a proof is fast.
+/// A stand-in for the reader's `plans/upgrade.toml`. It has no workers, so a proof is fast.
 const READERS_PLAN: &str =
     "schema = 1\ncluster.version = { from = '1.14.10', to = '1.15.7' }\nstrategy.name = 'kops-1.15'\n";
 
-/// Stands for kubectl with a cluster that contains the objects of `manifests/web.yaml`.
+/// A stub of kubectl whose cluster contains the objects of `manifests/web.yaml`.
 const KUBECTL: &str = r#"#!/bin/sh
 case $1 in
 version) echo '{"serverVersion": {"gitVersion": "v1.33.0"}}' ;;

@@ -1,10 +1,10 @@
-//! From a stranger's files to a verdict, by the command.
+//! End-to-end tests from Kubernetes manifests to a verdict.
 
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-/// A careful app: three pods, a budget, a probe, and a hook that waits until nobody sends any more.
+/// A well-configured workload: three replicas, a PodDisruptionBudget, a readiness probe and a preStop sleep.
 const WEB: &str = r#"
 apiVersion: apps/v1
 kind: Deployment
@@ -133,7 +133,7 @@ fn files_that_cannot_be_used_end_in_2_with_their_place_and_a_way_out() {
     assert!(code == 1 && out.contains("pods of workload web are Pending"), "{code} {out}");
 }
 
-/// A link may lead back to where it stands, or to a whole disk.
+/// A symbolic link could form a cycle or lead to the whole file system.
 #[test]
 #[cfg(unix)]
 fn links_to_folders_are_told_and_not_followed_and_no_device_is_read() {

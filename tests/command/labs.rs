@@ -1,4 +1,5 @@
-//! Labs: each start fails for its reason, each solution passes, no cheap wrong answer does, and a class is told apart.
+//! Tests the labs: each starting scenario fails for the intended reason, solutions pass, shortcuts do not, and class
+//! progress is reported.
 
 use std::path::Path;
 use std::process::Command;
@@ -38,7 +39,7 @@ fn every_solution_passes_and_changes_only_what_may_be_changed() {
     }
 }
 
-/// Edits of a plan as a student makes them: what stands there, and what is put in its place.
+/// A student's edit of a scenario: the text to find and its replacement.
 type Edit = (&'static str, &'static str);
 
 fn edited(lab: &Lab, (from, to): Edit) -> String {
@@ -46,7 +47,7 @@ fn edited(lab: &Lab, (from, to): Edit) -> String {
     lab.start.replacen(from, to, 1)
 }
 
-/// How a stage of an own plan begins.
+/// The TOML header that starts a stage of a custom upgrade plan.
 const STAGES: &str = "[[strategy.stage]]";
 
 #[test]
@@ -73,7 +74,7 @@ fn right_answers_that_differ_from_the_solution_pass_too() {
     }
 }
 
-/// The cheapest wrong answer to each plan, within what the lab lets a student change.
+/// Tries the easiest wrong answers to each lab, using only the keys that the lab allows a student to change.
 #[test]
 fn no_cheap_wrong_answer_passes() {
     use lab::exercises as of;
@@ -127,7 +128,8 @@ fn no_cheap_wrong_answer_passes() {
             assert!(matches!(found, Checked::Fails(..)), "{}, {stages}: {found:?}", lab.slug);
         }
     }
-    // The data is lost while a master boots: a plan that boots none goes around it, and bears nothing.
+    // The fault destroys etcd's data while a control-plane node boots. A plan that boots none only evades it, and must
+    // not pass.
     let swapped =
         "{ swap = [\"etcd\", \"kube-apiserver\", \"kube-controller-manager\", \"kube-scheduler\"] }, \"kubelet\"";
     let steps = "\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\", times = 2, again = \"10s\" }";
@@ -139,7 +141,7 @@ fn no_cheap_wrong_answer_passes() {
     assert!(matches!(&found, Checked::Fails(why, _) if why.contains("never reaches the injection point")), "{found:?}");
 }
 
-/// What would make any lab easy, and what no lab lets a student change: on top of the right answer, so that nothing else
+/// Applies changes that would make any lab easy, and that no lab allows, on top of the solution, so that nothing else
 /// is wrong.
 #[test]
 fn nobody_passes_by_asking_less_of_the_plan() {
@@ -210,7 +212,7 @@ fn texts_fit_a_terminal_and_every_lab_has_a_goal_and_hints() {
     }
 }
 
-/// What the labs ask is what the program answers.
+/// The expected answers to the labs' questions must match the program's actual output.
 #[test]
 fn answers_are_what_the_program_says() {
     let run = |words: &[&str]| {
@@ -243,7 +245,7 @@ fn answers_are_what_the_program_says() {
     assert!(why.starts_with("    longest upgrade phases: surge-wait "), "{compared}");
 }
 
-/// Runs a command in a folder: its exit code and what it prints.
+/// Runs the command in `home`. Returns the exit code, and stdout followed by stderr.
 fn told(home: &Path, words: &[&str]) -> (Option<i32>, String) {
     let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(words).current_dir(home).output().expect("it runs");
     let text = String::from_utf8_lossy(&ran.stdout).into_owned() + &String::from_utf8_lossy(&ran.stderr);
@@ -322,7 +324,8 @@ fn teachers_get_what_solves_a_lab_and_why() {
     assert!(code == Some(2) && text.contains("there is no lab 19"), "{text}");
 }
 
-/// A class of three: one has passed two labs, one has a broken file, one has a name that a spreadsheet would run.
+/// Creates labs for three students: one passed two labs, one has a broken file, and one's name is a spreadsheet
+/// formula.
 fn class(home: &Path) {
     for (student, number) in [("ada", "1"), ("ada", "5"), ("ben", "10"), ("=1+1", "13")] {
         let folder = format!("class/{student}/lab-{number}");
@@ -332,7 +335,7 @@ fn class(home: &Path) {
     file("ada/lab-1/plan.toml", lab::exercises::why_ha::LAB.solution);
     file("ada/lab-5/answers.toml", &lab::exercises::version_flow::LAB.answered());
     file("ben/lab-10/plan.toml", "name = \"lab-pre-stop\"\nschema = ");
-    // An older release left this where a check had passed. Nobody is believed.
+    // An older release wrote this marker after a passed check. It must not be trusted.
     file("=1+1/lab-13/.passed", "");
 }
 

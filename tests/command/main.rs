@@ -1,6 +1,7 @@
-//! The command, and what it shows and writes.
+//! Integration tests of the CLI and its output.
 //!
-//! They are one program: what they share is compiled once, and no core waits for the slowest test of a file.
+//! They form one binary, so that shared code is compiled once and no core idles while the slowest test of a file
+//! finishes.
 #![cfg(feature = "cli")]
 
 #[path = "../common/mod.rs"]

@@ -1,6 +1,6 @@
-//! The page that replays a run: one file that asks for nothing, the same bytes again, names as text.
+//! The HTML replay page is self-contained, deterministic and consistent with the run.
 //!
-//! What it does in a browser is tested by `tests/browser/page.mjs`, which `.ci/browser` runs.
+//! `tests/browser/page.mjs`, which `.ci/browser` runs, tests its behaviour in a browser.
 
 use rollproof::report::replay;
 use serde_json::Value as Json;
@@ -15,7 +15,7 @@ fn page(name: &str, overrides: &[&str], seed: u64) -> String {
     replay::render(&finished.outcome, &trace, "rollproof run it").expect("it can be drawn")
 }
 
-/// The data inside, read as the script reads them.
+/// Parses the JSON data embedded in the page.
 fn data(page: &str) -> Json {
     let (_, after) = page.split_once("<script type=\"application/json\" id=\"data\">").expect("they are there");
     let (data, _) = after.split_once("</script>").expect("they end");
@@ -58,7 +58,7 @@ fn its_changes_are_in_order_and_its_events_have_causes_before_them() {
     assert!(chains.len() >= losses && chains.iter().all(whole));
 }
 
-/// What its state comes to when all changes are made is what the run ended with.
+/// Applying all of the page's state changes must give the final state of the run.
 #[test]
 fn its_changes_end_where_the_run_has_ended() {
     let data = data(&page("book-ch18", &[], 1));
@@ -87,7 +87,7 @@ fn a_crowd_of_pods_is_told_by_counts_and_few_of_its_events() {
     assert!(page.len() < 10_000_000, "{}", page.len());
 }
 
-/// A managed control plane hides its etcd, from the page's list and data as from its figures.
+/// A managed control plane hides etcd, so the page's event list and data must omit it too.
 #[test]
 fn a_managed_control_planes_page_says_nothing_of_etcds_members() {
     let hidden = page("book-ch18", &["strategy.name=\"gke-surge\""], 1);

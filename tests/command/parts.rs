@@ -1,4 +1,4 @@
-//! Parts that several processes make, and what `merge` makes of them: the bytes of one process, or an answer.
+//! `--shard` and `merge`: merged shards give the same bytes as a single process, or a clear error.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::process::Output;
 
 use crate::common;
 
-/// It gives itself no name: that is the file's.
+/// A scenario without a `name` key, so it is named after its file.
 const PLAN: &str = r#"schema = 1
 [cluster]
 version = { from = "1.14.10", to = "1.15.7" }
@@ -21,7 +21,7 @@ const COMPARE: &str = "compare plan.toml --set cluster.control_plane.zones=1 --v
                        --seeds 70";
 const PROVE: &str = "prove plan.toml --laws etcd-quorum --faults 0 --bound 0.1 --seeds 50";
 
-/// A folder with the plan.
+/// A temporary directory that contains `plan.toml`.
 fn home() -> tempfile::TempDir {
     let home = tempfile::tempdir().expect("there is room");
     std::fs::write(home.path().join("plan.toml"), PLAN).expect("there is room");
@@ -32,7 +32,7 @@ fn ran(home: &Path, words: &str) -> Output {
     common::rollproof().args(words.split_whitespace()).current_dir(home).output().expect("it starts")
 }
 
-/// What it says on stderr where it refuses.
+/// Asserts that the command exits 2 with a help line, and returns its stderr.
 fn refused(home: &Path, words: &str) -> String {
     let ended = ran(home, words);
     let said = String::from_utf8_lossy(&ended.stderr).into_owned();
@@ -48,7 +48,7 @@ fn done(home: &Path, words: &str) -> String {
     said
 }
 
-/// All files below a folder, by their paths in it.
+/// The contents of all files under a folder, by relative path.
 fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
     for entry in std::fs::read_dir(folder).expect("it is there").flatten() {
@@ -62,14 +62,15 @@ fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     found
 }
 
-/// The folder of a part.
+/// The output folder of the shard with this number.
 fn part(home: &Path, out: &str, number: u32) -> PathBuf {
     let inside = std::fs::read_dir(home.join(out).join("plan")).expect("it is there").flatten();
     let named = |path: &PathBuf| path.to_string_lossy().contains(&format!("-part-{number}-of-"));
     inside.map(|entry| entry.path()).find(named).expect("the part is there")
 }
 
-/// The same words for one process and for three parts, the second of which is made by the command that its absence gives.
+/// Asserts that three merged shards equal an unsharded run. The second shard is created with the command that `merge`
+/// suggests when it is missing.
 fn parts_give_the_bytes_of_one(words: &str) {
     let home = home();
     let home = home.path();
@@ -80,7 +81,7 @@ fn parts_give_the_bytes_of_one(words: &str) {
     assert!(said.contains("missing shards (of 3 in total): 2"), "{said}");
     let (_, command) = said.split_once("`rollproof ").expect("it says how to make it");
     done(home, &command.replace("\\\n", "").replace('`', ""));
-    // Of other processes only the parts are needed.
+    // `merge` must need only the shards, not the scenario file.
     std::fs::rename(home.join("plan.toml"), home.join("gone")).expect("it can be moved");
     let joined = ran(home, "merge parts --out joined");
     std::fs::rename(home.join("gone"), home.join("plan.toml")).expect("it can be moved");
@@ -114,7 +115,7 @@ fn a_part_that_was_killed_is_missing_and_goes_on_where_it_was() {
     done(home, &words);
     let folder = part(home, "parts", 1);
     let whole = files(&folder);
-    // What a kill leaves: no note, and a line that ends in its middle.
+    // Imitate a killed process: no `part.json`, and a journal that ends in the middle of a line.
     std::fs::remove_file(folder.join("part.json")).expect("it is there");
     let state = folder.join("state.jsonl");
     std::fs::write(&state, &whole[Path::new("state.jsonl")][..5000]).expect("it can be cut");

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::common;
 
-/// Needs only a preStop hook.
+/// A workload whose only problem is a missing preStop hook.
 const WEB: &str = "
 apiVersion: apps/v1
 kind: Deployment

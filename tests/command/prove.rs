@@ -1,4 +1,5 @@
-//! Proofs: what is found, that it replays, and that nothing depends on threads, kills or where a run branched off.
+//! Tests of proofs: what they find, that counterexamples replay, and that results do not depend on threads,
+//! interruptions or branching from a snapshot.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -18,12 +19,12 @@ use rollproof::scenario::{self, Own, Scenario};
 use rollproof::sim::outcome::Verdict;
 use rollproof::sim::{Held, Simulation, Watch, run};
 
-/// Masters alone: a run takes a fraction of a millisecond.
+/// A cluster with only control-plane nodes, followed by the TOML in `more`. A run takes less than a millisecond.
 fn masters(replicas: u32, more: &str) -> Scenario {
     masters_by(None, replicas, more)
 }
 
-/// The same by another strategy.
+/// Like `masters`, optionally with another strategy.
 fn masters_by(strategy: Option<&str>, replicas: u32, more: &str) -> Scenario {
     let text = format!(
         "schema = 1\nname = \"masters\"\n[cluster]\nversion = {{ from = \"1.14.10\", to = \"1.15.7\" }}\n\
@@ -135,7 +136,7 @@ fn the_number_of_threads_changes_no_byte() {
     }
 }
 
-/// Keeps batches, and stops the work after some.
+/// A journal that stores finished batches and sets the stop flag after `after` of them.
 struct Killed<'s> {
     kept: Vec<(String, Tally)>,
     after: usize,
@@ -170,7 +171,7 @@ fn a_proof_that_was_stopped_and_resumed_gives_the_same_bytes() {
     }
 }
 
-/// Whether a certificate holds when all of its batches are run again, as `rollproof verify` asks.
+/// Verifies a proof certificate by running all of its batches again, as `rollproof verify` does.
 fn checked(certificate: &Certificate) -> Result<(), String> {
     let (plan, ask) = certificate.question().map_err(|unusable| unusable.to_string())?;
     if let Some(why) = certificate.forged(&plan) {
@@ -294,7 +295,7 @@ fn compared_until(stop: &AtomicBool, plans: &[(&str, Scenario)], seeds: u64) -> 
     compare(&plans[0].1, &variants, (seeds, 0.95), &mut work)
 }
 
-/// Each run is over before it would look up, so that all of them together would go on to the end.
+/// Each run ends before it would check the stop flag, so the comparison has to check the flag itself.
 #[test]
 fn a_comparison_of_short_runs_can_be_stopped() {
     let found = compared_until(&AtomicBool::new(true), &[("one", masters(3, ""))], 4);
@@ -313,7 +314,8 @@ fn a_plan_that_never_ends_is_not_the_best_one() {
 fn the_correction_counts_all_pairs_of_plans_not_only_those_with_the_best() {
     let found = compared(&[("one", masters(1, "")), ("three", masters(3, "")), ("two", masters(2, ""))], 8);
     assert_eq!((found.rows[0].name.as_str(), found.rows[1].refuted, found.rows[2].refuted), ("three", 8, 8));
-    // Eight of eight differ: 2 / 2^8 each, twice, and 1 for the pair of the losers; Holm multiplies by three.
+    // Two pairs differ on all eight seeds (p = 2 / 2^8), and the two losers do not differ (p = 1). Holm's correction
+    // multiplies by three.
     assert!(found.pairs.iter().all(|pair| (pair.p - 6.0 / 256.0).abs() < 1e-12), "{:?}", found.pairs);
 }
 
@@ -379,15 +381,15 @@ fn an_objective_for_one_fault_is_the_scenarios_own_where_it_has_one() {
     assert_eq!(strict.counterexample.map(|found| found.law).as_deref(), Some("etcd-quorum"));
 }
 
-/// Where no app has a volume, none can be stuck: no run is spent on it, and the scope says so.
+/// If no workload has a volume, `volume-stuck` has no target, and the proof's scope says so.
 #[test]
 fn a_volume_is_stuck_only_where_there_are_volumes() {
     let proof = proved(&masters(3, ""), &asked(1, &["volume-stuck"], &[]));
     assert_eq!((proof.verdict, proof.scope.without_target), (Verdict::Undecided, vec!["volume-stuck"]));
 }
 
-/// Faults at random: the numbers of them weighed by their Poisson probabilities, and a plan that one fault refutes is
-/// sampled all the same.
+/// With a fault rate, each number of faults is weighted by its Poisson probability, and sampling continues even if one
+/// fault refutes the plan.
 #[test]
 fn numbers_of_faults_are_weighed_by_how_likely_they_are() {
     let plan = masters(3, "");
@@ -401,7 +403,7 @@ fn numbers_of_faults_are_weighed_by_how_likely_they_are() {
         assert!((chances(found) - 1.0).abs() < 1e-9 && found.parts.len() == 2, "{found:?}");
         assert!(found.fails[0] <= found.fails[1]);
         assert_eq!(found.parts[0].fails[0], 0.0, "without a fault it holds");
-        // A crash while another master is away breaks the quorum: a part of the upgrade's time.
+        // A crash breaks quorum only while another control-plane node is down, which is part of the upgrade's duration.
         assert!(found.parts[1].fails[0] > 0.2 && found.parts[1].fails[1] < 0.8, "{found:?}");
     }
     assert!(often.fails[0] > 10.0 * rare.fails[0] && rare.fails[1] < 0.01, "{rare:?} {often:?}");
@@ -414,7 +416,8 @@ fn proved_in(plan: &Scenario, ask: &Ask, manner: Manner) -> Proof {
     prove_within(plan, ask, manner, &mut work).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
-/// What the stage with one fault found: kinds that refute, laws, worst exposure, most requests lost, least margin.
+/// The results of the single-fault stage: refuting fault kinds, violated invariants, longest time at risk, most lost
+/// requests and lowest etcd failure tolerance.
 fn found(proof: &Proof) -> (Vec<&String>, Vec<&String>, u64, u64, Option<i64>) {
     let tally = &proof.stages[1].tally;
     let kinds = tally.by_kind.iter().filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect();
@@ -438,7 +441,7 @@ fn a_fault_that_is_followed_until_it_is_over_finds_what_whole_runs_find() {
     }
 }
 
-/// A pod that is gone leaves entries in its clients' connection tracking, which lose requests minutes later.
+/// A deleted pod leaves stale conntrack entries on its clients' nodes, which lose requests minutes later.
 #[test]
 fn a_fault_is_not_over_while_connection_tracking_leads_to_what_it_took() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/flaws/drained-without-controllers-repaired.toml");
@@ -451,7 +454,7 @@ fn a_fault_is_not_over_while_connection_tracking_leads_to_what_it_took() {
 
 #[test]
 fn a_fault_that_nothing_in_the_plan_would_show_ends_its_run() {
-    // kops replaces machines and boots none again.
+    // kOps replaces nodes and never reboots one.
     let plan = masters_by(Some("kops-1.15"), 3, "[[node_pool]]\nname = \"workers\"\ncount = 3\n");
     let stage = |kind| proved_in(&plan, &asked(1, &[kind], &["completion"]), Manner::default()).stages.swap_remove(1);
     let (hangs, off) = (stage("reboot-never-returns").tally, stage("node-power-off").tally);
@@ -467,7 +470,7 @@ fn the_restart_of_a_proxy_is_over_as_it_strikes_unless_requests_pass_its_rules()
         let plan = rollproof::scenario::load(&path, &[from], None).expect("it loads");
         proved(&plan, &Ask { seeds: 1, ..asked(1, &[kind], &["completion"]) }).stages[1].tally.events
     };
-    // kops boots no machine again: those runs end as their fault strikes.
+    // kOps never reboots a node, so `reboot-never-returns` runs end at the injection and serve as the reference.
     let is_spared =
         |clients| events(clients, "kube-proxy-restart") * 99 < events(clients, "reboot-never-returns") * 100;
     assert!(is_spared("pool:clients") && !is_spared("pool:workers"));
@@ -480,7 +483,7 @@ fn fail_fast_ends_with_the_first_batch_that_refutes_and_its_certificate_holds() 
     let all = proved(&plan, &ask);
     assert_eq!((first.verdict, all.verdict), (Verdict::Refuted, Verdict::Refuted));
     assert!(first.stages[1].tally.runs < all.stages[1].tally.runs);
-    // Most seeds without a fault come after the first faults.
+    // Fail-fast injects faults before it has run most of the fault-free seeds.
     assert!(first.stages[0].tally.runs < 64 && first.stages[0].tally.runs < all.stages[0].tally.runs);
     assert!(first.counterexample.as_ref().is_some_and(|found| found.shrunk.is_empty()), "as it was found");
     let kept = certificate(&plan, &ask, &first);
@@ -522,7 +525,7 @@ fn many_apps_leave_a_counterexample_in_few_tries() {
     assert!(found.shrunk[0] == "removed 60 of 60 workloads" && found.tries < 60, "{:?} {}", found.shrunk, found.tries);
 }
 
-/// Of more than 400,000 placements a fault is over when no app is the weaker for it.
+/// With more than 400,000 injection points, a run stops as soon as no workload is degraded by the fault any more.
 #[test]
 fn the_shortcuts_of_a_large_proof_find_what_its_sample_of_whole_runs_finds() {
     let app = |app| {

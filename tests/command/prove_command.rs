@@ -1,4 +1,4 @@
-//! `rollproof prove` and what comes after it as their users meet them: as processes.
+//! End-to-end tests of `rollproof prove`, `verify`, `explain`, `compare` and `merge`.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -104,12 +104,12 @@ fn a_proof_that_is_interrupted_ends_with_130_and_keeps_what_was_finished() {
     assert!(finished() >= 2);
 }
 
-/// The checksum of a line of `state.jsonl`: FNV-1a of 32 bits.
+/// The checksum of a line of `state.jsonl`: 32-bit FNV-1a.
 fn checksum(text: &str) -> String {
     format!("{:08x}", text.bytes().fold(0x811c_9dc5_u32, |h, b| (h ^ u32::from(b)).wrapping_mul(0x0100_0193)))
 }
 
-/// The only folder of the only scenario below `output`.
+/// The only result folder under the directory `output`.
 fn home(folder: &Path, output: &str) -> PathBuf {
     let mut homes = std::fs::read_dir(folder.join(output).join("masters")).expect("it is there").flatten();
     homes.next().expect("a folder").path()
@@ -177,7 +177,7 @@ fn a_proof_gives_the_same_bytes_for_any_number_of_threads_and_after_a_kill() {
         assert!(child.try_wait().expect("it can be asked").is_none(), "it has not ended by itself");
         std::thread::yield_now();
     }
-    // SIGKILL: nothing can be tidied up.
+    // Use SIGKILL, so that the process cannot clean up.
     child.kill().expect("it is killed");
     assert_eq!(child.wait().expect("it ends").code(), None, "it was killed before it ended");
     let kept = finished();
@@ -234,7 +234,7 @@ fn parts_of_a_proof_are_joined_into_the_bytes_of_one() {
     assert!(own.len() > 4 && own == theirs, "{:?} {:?}", own.keys(), theirs.keys());
 }
 
-/// All files below a folder, by their paths in it.
+/// The contents of all files under a folder, by relative path.
 fn files(folder: &Path) -> std::collections::BTreeMap<PathBuf, Vec<u8>> {
     let mut found = std::collections::BTreeMap::new();
     let mut folders = vec![folder.to_owned()];

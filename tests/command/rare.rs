@@ -1,4 +1,4 @@
-//! Faults that come by a rate, and the probability of what they do together.
+//! Faults that recur at a rate, and `rollproof rare`, which estimates the probability of their combined effect.
 
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -9,7 +9,8 @@ use rollproof::scenario::{self, Scenario};
 
 use crate::common::run;
 
-/// Masters whose etcd members crash by a rate while nobody does anything for an hour; `lasting` until they are back.
+/// One hour without an upgrade, in which each etcd member crashes once per `every` on average and stays down for
+/// `lasting`.
 fn crashing(masters: u32, every: &str, lasting: &str) -> Scenario {
     let text = format!(
         r#"
@@ -41,8 +42,8 @@ fn estimated(plan: &Scenario, effort: u64, replicates: u64, jobs: usize) -> Rare
     rare(plan, &ask, &mut work).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
-/// Never repaired, each of seven members is down by the end with probability 1 - exp(-1/50) by itself; the quorum is
-/// lost with the fourth: a binomial tail of 5.3e-6, of which two hundred thousand plain runs would show one.
+/// Without repair, each of seven members is independently down at the end with probability 1 - exp(-1/50). The fourth
+/// failure breaks quorum: a binomial tail of 5.3e-6, or about one in 200,000 plain runs.
 #[test]
 fn a_loss_of_quorum_of_five_in_a_million_is_found_with_its_known_probability() {
     let found = estimated(&crashing(7, "50h", "never"), 60, 40, 2);
@@ -80,14 +81,14 @@ fn the_estimate_does_not_depend_on_the_number_of_threads() {
     assert!(one.probability > 0.0, "{one:?}");
 }
 
-/// A member that crashes once in 10 min, and is back after a minute, crashes 60 / 11 times an hour on average.
+/// A member with a mean uptime of 10 min and a downtime of 1 min crashes 60 / 11 times an hour on average.
 #[test]
 fn a_fault_comes_as_often_as_its_rate_says_and_mends_in_between() {
     let mut text = scenario::resolved(&crashing(1, "10m", "1m")).to_owned();
     text = text.replace("target = \"each\"", "target = \"master-1\"");
     let plan = scenario::parse("crashing", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     let breaks: u64 = (1..=200).map(|seed| run(&plan, seed).etcd.expect("it is shown").quorum_breaks).sum();
-    // 1,091 expected of a renewal process whose count has a deviation of about 30 over 200 hours.
+    // This renewal process has an expected count of 1,091 over 200 hours, with a standard deviation of about 30.
     assert!(breaks.abs_diff(1_091) < 130, "{breaks}");
 }
 
@@ -123,7 +124,7 @@ fn the_command_answers_by_its_exit_code_against_a_bound() {
     let path = path.to_string_lossy().into_owned();
     let small = ["--effort", "50", "--replicates", "8"];
     let with = |more: &[&str]| exit(&[&[path.as_str()], &small[..], more].concat());
-    // 1 - exp(-1) = 0.63.
+    // The exact probability is 1 - exp(-1) = 0.63.
     assert_eq!(with(&[]).0, Some(0));
     assert_eq!(with(&["--bound", "0.99"]).0, Some(0));
     assert_eq!(with(&["--bound", "0.1"]).0, Some(1));
@@ -133,7 +134,7 @@ fn the_command_answers_by_its_exit_code_against_a_bound() {
     assert!(said.contains("no fault in this scenario sets `every`"), "{said}");
 }
 
-/// What a rate does is drawn by its place among those that are alike: else two would strike as one.
+/// Identical recurring faults must use separate random streams, or they would always fire together.
 #[test]
 fn two_rates_of_one_kind_at_one_target_have_each_a_luck_of_their_own() {
     let one = scenario::resolved(&crashing(1, "10m", "1s")).replace("target = \"each\"", "target = \"master-1\"");

@@ -1,4 +1,4 @@
-//! What users stored with an earlier release opens whole, and says where a newer model corrects it.
+//! Files saved by earlier releases still load, and the output says when a newer model version was used.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -7,7 +7,7 @@ fn released(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name)
 }
 
-/// How a command ends in a folder, and all that it says.
+/// Runs the command in `home`. Returns the exit code, and stdout followed by stderr.
 fn ran(home: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rollproof"));
     let ran = command.args(arguments).current_dir(home).output().expect("it runs");
@@ -20,7 +20,7 @@ fn a_certificate_of_an_older_model_is_asked_anew() {
     let file = released("certificate.json");
     let (code, said) = ran(home.path(), &["verify", &file.to_string_lossy()]);
     assert!(code == Some(0) && said.contains("created with model version 1,"), "{said}");
-    // Another answer than that of today's model is told as such.
+    // A verdict that differs from the current model's is reported.
     let other = std::fs::read_to_string(&file).expect("it is there").replace("\"holds\"", "\"refuted\"");
     std::fs::write(home.path().join("other.json"), other).expect("there is room");
     let (code, said) = ran(home.path(), &["verify", "other.json"]);

@@ -1,4 +1,4 @@
-//! The published schema of a run's JSON: what runs write is valid by it, and what is not a result is not.
+//! The published JSON Schema of a run's result accepts real results and rejects malformed ones.
 
 use std::process::Command;
 
@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 
 use crate::common::{finished, load};
 
-/// As `rollproof schema result` prints it.
+/// The schema that `rollproof schema result` prints.
 fn schema() -> Json {
     let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(["schema", "result"]).output().expect("it runs");
     serde_json::from_slice(&ran.stdout).expect("it is JSON")

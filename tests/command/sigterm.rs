@@ -6,7 +6,7 @@ use rollproof::world::spec::OnSigterm::{self, CloseIdle, Drain, Exit, Ignore};
 
 use crate::common;
 
-/// What is assumed of a pod with these fields, behind a Service.
+/// The SIGTERM behaviour that the import assumes for a pod spec with these fields, behind a Service.
 fn assumed(pod: &str) -> OnSigterm {
     let text = format!(
         "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: web}},\n\

@@ -1,4 +1,4 @@
-//! What all whole-run tests share: a shipped scenario, some overrides, a seed.
+//! Helpers shared by the integration tests, for loading shipped scenarios and running them.
 
 #![allow(dead_code, reason = "each test file uses its part")]
 
@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::{self, Finished, Outcome, Watch};
 
-/// The program as a process, whatever the environment of the tests sets for it.
+/// A command for the `rollproof` binary that ignores the `ROLLPROOF_*` and colour variables of the test environment.
 #[cfg(feature = "cli")]
 pub fn rollproof() -> std::process::Command {
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rollproof"));
@@ -23,7 +23,7 @@ pub fn path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios").join(format!("{name}.toml"))
 }
 
-/// A shipped scenario with overrides, as `--set` takes them.
+/// Loads a shipped scenario with overrides in the syntax of `--set`.
 pub fn load(name: &str, overrides: &[&str]) -> Scenario {
     let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
     match scenario::load(&path(name), &overrides, None) {
@@ -32,12 +32,12 @@ pub fn load(name: &str, overrides: &[&str]) -> Scenario {
     }
 }
 
-/// One run without its history.
+/// Runs one seed without recording a trace.
 pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
     finished(scenario, seed, false).outcome
 }
 
-/// One run, with its history if asked for.
+/// Runs one seed, and records a trace if `trace` is set.
 pub fn finished(scenario: &Scenario, seed: u64, trace: bool) -> Finished {
     match sim::run(scenario, seed, Watch { trace, ..Watch::default() }) {
         Ok(finished) => finished,
@@ -45,7 +45,7 @@ pub fn finished(scenario: &Scenario, seed: u64, trace: bool) -> Finished {
     }
 }
 
-/// Checks that every request is accounted for, in all and in each part.
+/// Asserts that every sent request is accounted for, in total and for each workload and client group.
 pub fn assert_conserved(outcome: &Outcome) {
     let all = &outcome.requests;
     assert_eq!(all.sent, all.ok + all.lost + all.abandoned + all.in_flight, "seed {}", outcome.seed);

@@ -1,4 +1,4 @@
-//! Answers that people act on: what a plan is blamed for, what it is not, and advice that does what it says.
+//! Checks that verdicts blame an upgrade plan only for harm that it causes, and that advice works when applied.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use crate::common;
 use crate::common::run;
 
-/// Three nodes and a pool of clients under today's Kubernetes, with an app that keeps its users and what is asked beside.
+/// A scenario with four workers, a client pool and a workload that loses no requests, followed by the TOML in `more`.
 fn cluster(strategy: &str, more: &str) -> Scenario {
     let text = format!(
         "schema = 1\nname = \"shop\"\n[cluster]\nversion = {{ from = \"1.33.1\", to = \"1.34.0\" }}\n\
@@ -45,10 +45,10 @@ fn a_cluster_at_rest_loses_nothing() {
     for shipped in shipped::ALL {
         let sets = ["limits.horizon=\"8m\"".to_owned()];
         let Ok(mut plan) = scenario::parse("rest.toml", shipped.text, &sets, Some("none")) else { continue };
-        // Whoever upgrades it, its masters are nodes or are not.
+        // Keep the control plane managed or self-hosted, as the scenario's own strategy has it.
         let own = scenario::parse("own.toml", shipped.text, &[], None).expect("it ships");
         Arc::make_mut(&mut plan.spec).control_plane.managed = own.spec.control_plane.managed;
-        // An app that gets a new template is not at rest.
+        // Skip scenarios with a rolling restart, since they are not idle.
         if plan.spec.apps.iter().any(|app| app.restart_at.is_some()) {
             continue;
         }
@@ -122,7 +122,7 @@ fn a_plan_does_not_answer_for_what_a_fault_costs_on_any_day() {
 
 #[test]
 fn a_plan_answers_for_what_it_adds_and_the_smaller_problem_holds_without_its_fault() {
-    // Without a hook for the pod that is left, a machine that dies while the other is drained takes the last one.
+    // With only two workers, losing one while the other is drained takes down the last pod.
     let plan = changed(&scenario::document(&cluster("kops", "")).replace("count = 4", "count = 2"), &[]);
     let proof = with_work(|work| prove(&plan, &asked(&["node-power-off"]), work)).expect("it ends");
     assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
@@ -202,8 +202,8 @@ fn where_one_pod_has_one_volume_advice_says_what_stands_in_the_way() {
     assert!(remains.why.contains("cannot share this data store's volume"), "{}", remains.why);
 }
 
-/// A kubelet whose link breaks between what it has posted and what it would have heard of that puts its pod's mark right all
-/// the same once it is back.
+/// A kubelet that loses its connection between posting a pod's status and seeing the watch event must still correct the
+/// pod's Ready condition after it reconnects.
 #[test]
 fn a_pod_that_became_ready_just_before_its_machine_was_cut_off_is_ready_again_after_it() {
     let text = scenario::document(&cluster("none", "[limits]\nhorizon = \"15m\"\n"));

@@ -1,4 +1,4 @@
-//! The library as another program uses it.
+//! Tests the public library API as another program would use it.
 
 use rollproof::api::{App, Fault, Law, Pool, ScenarioBuilder, Traffic, Unanswered};
 use rollproof::base::Span;
@@ -81,7 +81,7 @@ fn a_law_of_ones_own_refutes_at_its_moment_with_its_chain_whether_or_not_history
     assert!(untold.is_empty() && told.iter().any(|line| line.contains("drain of")), "{told:#?}");
 }
 
-/// A plan that holds.
+/// A scenario that meets its objectives.
 fn sound() -> Scenario {
     let ready = "app.web.readiness={period='2s',failure_threshold=2}";
     team().set("app.web.pre_stop='10s'").set(ready).build().expect("it is valid")

@@ -1,11 +1,11 @@
-//! Users behind the load balancer of a Service: what they lose where a node has no pod, or falls silent.
+//! Request loss behind a LoadBalancer Service when a node has no pod, is removed or stops responding.
 
 use rollproof::scenario;
 use rollproof::sim::Outcome;
 
 use crate::common::{assert_conserved, run};
 
-/// Two pods on four nodes behind a load balancer; `rest` says what happens.
+/// Runs two pods on four nodes behind a load balancer. `rest` is further TOML, such as a fault.
 fn outcome(balancer: &str, rest: &str, seed: u64) -> Outcome {
     let text = format!(
         r#"
@@ -44,7 +44,7 @@ fn with_a_local_policy_nothing_is_lost_while_nothing_happens() {
     }
 }
 
-/// A node without a pod of the app loses its power for good. How it is found out is the load balancer's to say.
+/// Permanently powers off a node that has no `web` pod. Detection is up to the load balancer's health checks.
 const SILENT: &str = r#"
 [[node_pool]]
 name = "spare"
@@ -63,7 +63,7 @@ lasting = "never"
 fn behind_a_balancer_that_tries_another_target_new_connections_survive_a_silent_node() {
     for seed in 1..=3 {
         let outcome = outcome("preset = \"elb-classic\"", SILENT, seed);
-        // What was under way through the node is lost with it.
+        // Only the requests in flight through the node are lost.
         assert!(outcome.requests.lost <= 2, "{:?}", outcome.requests);
         assert!(outcome.requests.exposed_s < 0.1, "{:?}", outcome.requests);
     }
@@ -73,14 +73,14 @@ fn behind_a_balancer_that_tries_another_target_new_connections_survive_a_silent_
 fn a_balancer_that_passes_packets_loses_a_silent_nodes_share_until_its_checks_find_out() {
     for seed in 1..=3 {
         let outcome = outcome("preset = \"nlb\"", SILENT, seed);
-        // Three checks 30 s apart, 10 s for the last, and 30 to 40 s until they are followed.
+        // Three health checks 30 s apart, a 10 s timeout for the last, and 30 to 40 s until the result takes effect.
         assert!((100.0..=140.0).contains(&outcome.requests.exposed_s), "{:?}", outcome.requests);
-        // A sixth of 50 a second.
+        // One of six nodes gets a sixth of the 50 requests per second.
         assert!((700..=1_350).contains(&outcome.requests.lost), "{:?}", outcome.requests);
     }
 }
 
-/// Its own time-out for a silent target must be over before its client gives up.
+/// A retry helps only if the load balancer's connect timeout is shorter than the client's timeout.
 #[test]
 fn an_impatient_client_does_not_live_to_see_the_second_try() {
     let patient = "preset = \"elb-classic\", connect_timeout = \"4s\"";
@@ -89,7 +89,8 @@ fn an_impatient_client_does_not_live_to_see_the_second_try() {
     assert!(outcome(slow, SILENT, 1).requests.lost > 200);
 }
 
-/// Up to 1.18 a cordoned node leaves the load balancer; a budget keeps every pod where it is. The streams that are lost.
+/// The streams lost when a node is cordoned on Kubernetes 1.18, which removes it from the load balancer. A PDB prevents
+/// all evictions.
 fn cordoned(balancer: &str) -> u64 {
     let text = format!(
         r#"
@@ -115,8 +116,9 @@ traffic.users = {{ from = "outside", connections = "stream", streams = 400 }}
     outcome.requests.lost
 }
 
-// kubernetes legacy-cloud-providers/aws/aws.go: no connection draining unless annotated; kubernetes/ingress-gce
-// pkg/l4/backends/backends.go: 30 s of it; Azure Load Balancer documentation: flows go on.
+// Sources: kubernetes legacy-cloud-providers/aws/aws.go: no connection draining unless annotated;
+// kubernetes/ingress-gce pkg/l4/backends/backends.go: 30 s of draining; Azure Load Balancer documentation: existing
+// flows continue.
 #[test]
 fn what_goes_through_a_node_that_leaves_is_cut_or_lives_on_as_the_cloud_has_it() {
     for preset in ["elb-classic", "google"] {
@@ -126,7 +128,7 @@ fn what_goes_through_a_node_that_leaves_is_cut_or_lives_on_as_the_cloud_has_it()
     assert_eq!(cordoned("preset = \"azure\""), 0);
 }
 
-/// The only pod is replaced; how long nobody is served.
+/// The longest outage, in seconds, during a rolling restart of a single pod.
 fn outage_of_a_restart(balancer: &str) -> f64 {
     let text = format!(
         r#"
@@ -157,10 +159,11 @@ traffic.users = {{ from = "outside", rps = 50 }}
     outcome.requests.longest_outage_s
 }
 
-// aws-load-balancer-controller docs/deploy/pod_readiness_gate.md: without the gate a rollout outruns the balancer.
+// Source: aws-load-balancer-controller docs/deploy/pod_readiness_gate.md: without the gate, a rollout outruns the load
+// balancer.
 #[test]
 fn a_readiness_gate_keeps_old_pods_until_the_new_ones_are_healthy_targets() {
-    // A registration takes longer than the old pod's hook.
+    // Registering the new target takes longer than the old pod's preStop hook.
     let slow = "preset = \"google-http\", registration = \"40s\"";
     let without = outage_of_a_restart(&format!("{slow}, readiness_gate = false"));
     assert!(without > 5.0, "the old target goes before the new one takes connections: {without}");

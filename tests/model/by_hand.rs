@@ -1,4 +1,4 @@
-//! Nodes drained and components restarted where they are, on the measured cluster.
+//! Manual drains and in-place component restarts, on the model of the measured cluster.
 
 use rollproof::base::Time;
 use rollproof::observe::trace::{Record, Trace};
@@ -8,24 +8,24 @@ use rollproof::world::store::NodeReady;
 
 use crate::common::{assert_conserved, finished, load, run};
 
-/// Seeds that each claim is held to.
+/// The seeds on which each test's assertions are checked.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=20;
 
-/// The act of every measured experiment, s.
+/// When the action of every measured experiment starts, in seconds.
 const ACT: f64 = 60.0;
 
-/// When each step of this phase began and how long it lasted, s.
+/// The start time and duration of each step in this phase, in seconds.
 fn steps(outcome: &Outcome, phase: &str) -> Vec<(f64, f64)> {
     let steps = outcome.upgrade.steps.iter().filter(|step| step.phase == phase);
     steps.map(|step| (step.start_s, step.end_s.expect("it ended") - step.start_s)).collect()
 }
 
-/// When something happened, s, in order.
+/// The times of the matching trace events, in seconds.
 fn times(trace: &Trace, what: impl Fn(&Fact) -> bool) -> Vec<f64> {
     trace.records.iter().filter(|record| what(&record.fact)).map(|record: &Record| record.at.secs_f64()).collect()
 }
 
-/// The remark of a drain.
+/// The first line of tool output, which summarizes the first drain.
 fn remark(outcome: &Outcome) -> &str {
     &outcome.upgrade.remarks.first().expect("each drain is remarked on").text
 }
@@ -40,8 +40,9 @@ fn a_drain_of_two_pods_under_five_of_six_is_refused_once_and_waits_for_both() {
         assert!(remark(&outcome).ends_with("(pods: 2, retries of blocked evictions: 1)"), "{}", remark(&outcome));
         let (start, lasted) = steps(&outcome, "draining")[0];
         assert!((start - ACT).abs() < 0.1, "seed {seed}: {start}");
-        // The second eviction comes 5 s after the first; its pod goes with one of the kubelet's batches, 10 s apart, or
-        // after the runtime's next collection, a minute apart, where the kubelet of 1.20.2 lost a race.
+        // The second eviction comes 5 s after the first. Its pod object is deleted in one of the kubelet's status
+        // batches, 10 s apart, or, if the 1.20.2 kubelet lost a race, after the next container garbage collection, up
+        // to a minute later.
         assert!((6.0..77.5).contains(&lasted), "seed {seed}: {lasted}");
         assert_eq!((outcome.pods.min_ready["web"], outcome.pdb_violations), (5, 0), "seed {seed}");
     }
@@ -82,7 +83,8 @@ fn masters_restarted_in_turn_lose_no_request_of_the_app() {
         assert_eq!(outcome.verdict, Verdict::Holds, "seed {seed}: {:?}", outcome.reasons);
         assert_eq!((outcome.requests.lost, outcome.requests.exposed_s), (0, 0.0), "seed {seed}");
         let downs: Vec<f64> = steps(&outcome, "transition").iter().map(|(start, _)| start - ACT).collect();
-        // The first stop and four starts, each of 15 to 40 ms, beside the waits; the other stops fall into one.
+        // Each node adds five commands of 15 to 40 ms to its waits: the first stop and four starts. The other stops
+        // overlap with a wait.
         for (down, waits) in downs.iter().zip([0.0, 22.0, 44.0]) {
             let commands = waits / 22.0 * 5.0;
             assert!((commands * 0.015..=commands * 0.04).contains(&(down - waits)), "seed {seed}: {downs:?}");

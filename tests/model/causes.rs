@@ -1,4 +1,4 @@
-//! Chains of causes: each begins with what the loss would not be without.
+//! Causal chains start with the event that actually caused the request loss.
 
 use rollproof::observe::causes::leading_to;
 use rollproof::observe::trace::Trace;
@@ -9,7 +9,7 @@ use rollproof::world::ids::NodeId;
 
 use crate::common::{finished, load};
 
-/// Six apps on twelve nodes, whose pods exit at once when they are told to.
+/// Six workloads on twelve nodes, whose pods exit immediately on SIGTERM.
 fn fleet(strategy: &str) -> Scenario {
     let apps = ["api", "cart", "postgres", "queue", "search", "web"].map(|name| {
         format!(
@@ -27,7 +27,7 @@ fn fleet(strategy: &str) -> Scenario {
     scenario::parse("fleet.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-/// The machine whose step a chain begins with, and that of the first pod in it.
+/// The node whose upgrade step starts the chain, and the node of the first terminated pod in the chain.
 fn beginning(trace: &Trace, chain: &[usize]) -> (Option<NodeId>, Option<NodeId>) {
     let facts = || chain.iter().map(|place| trace.records[*place].fact);
     let step = match facts().next() {
@@ -41,7 +41,7 @@ fn beginning(trace: &Trace, chain: &[usize]) -> (Option<NodeId>, Option<NodeId>)
     (step, pod.and_then(|pod| trace.hosts[pod]))
 }
 
-/// A drain goes on to the next machine when the last one is empty: that makes the last one no cause.
+/// A node's drain starts when the previous one ends, but that must not make the previous node a cause.
 #[test]
 fn what_befalls_a_pod_begins_with_the_step_of_its_own_machine() {
     for strategy in ["eks-managed", "kops"] {
@@ -59,7 +59,7 @@ fn what_befalls_a_pod_begins_with_the_step_of_its_own_machine() {
     }
 }
 
-/// What is told of the exposure that a fault brings about in a shipped scenario.
+/// The explanation of the time at risk that a fault causes in a shipped scenario.
 fn exposure_told(scenario: &str, fault: &str) -> String {
     let run = finished(&load(scenario, &[&format!("fault=[{{ {fault} }}]")]), 1, true);
     let reason = run.outcome.reasons.iter().find(|reason| reason.law == "no-exposure").expect("users are exposed");

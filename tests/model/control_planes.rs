@@ -1,5 +1,5 @@
-//! Control planes: skew, members that come and go, kops' masters, walks over several minors. T1, T2, T5 and T6 hold what
-//! the orchestrators' sources say.
+//! Control-plane upgrades: version skew, etcd membership changes, kOps validation, and upgrades across several minor
+//! versions. The expected behaviour comes from the upgrade tools' source code.
 
 use rollproof::observe::trace::Record;
 use rollproof::scenario::{self, Scenario};
@@ -13,7 +13,7 @@ use rollproof::world::membership::Membership;
 use crate::common;
 use crate::common::{assert_conserved, path};
 
-/// A shipped scenario under another strategy, with overrides.
+/// Loads a shipped scenario with overrides, optionally with another strategy.
 fn load(name: &str, strategy: Option<&str>, overrides: &[&str]) -> Scenario {
     let overrides: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
     match scenario::load(&path(name), &overrides, strategy) {
@@ -36,7 +36,7 @@ fn records(finished: &Finished) -> &[Record] {
     &finished.trace.as_ref().expect("it was kept").records
 }
 
-/// Masters that were told to stop, by the order of their machines.
+/// The original control-plane nodes that were shut down, in order, numbered from 1.
 fn stopped(finished: &Finished) -> Vec<u32> {
     let stops = records(finished).iter().filter_map(|record| match record.fact {
         Fact::MachineStopping { node: NodeId(node) } if node < 3 => Some(node + 1),
@@ -45,13 +45,13 @@ fn stopped(finished: &Finished) -> Vec<u32> {
     stops.collect()
 }
 
-/// Strategies that need no stages of the user's.
+/// The names of all strategies except `plan`, which needs user-defined stages.
 fn names() -> impl Iterator<Item = &'static str> {
     CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| *name != "plan")
 }
 
-/// A master's kubelet restarts before its API server (kubespray playbooks/upgrade_cluster.yml: roles kubernetes/node, then
-/// kubernetes/control-plane): each minor breaks the policy. No other tool does so.
+/// Only Kubespray violates the skew policy, at every minor upgrade: it restarts a control-plane node's kubelet before
+/// its API server (kubespray playbooks/upgrade_cluster.yml: roles kubernetes/node, then kubernetes/control-plane).
 fn breaks_the_skew_policy(name: &str) -> bool {
     name == "kubespray"
 }
@@ -70,7 +70,7 @@ fn t1_any_accepted_plan_keeps_the_skew_policy_and_none_may_skip_a_minor() {
 
 #[test]
 fn t1_every_strategy_walks_three_minors_and_keeps_the_skew_policy_at_each() {
-    // Others upgrade nothing, or what a script of their own says.
+    // The other strategies upgrade nothing, or only what their own script says.
     let upgrades = |strategy: &&&StrategyEntry| strategy.target == Target::Needed;
     for name in CATALOG.iter().filter(upgrades).map(|strategy| strategy.entry.name) {
         for nodes in ["walk", "jump"] {
@@ -145,17 +145,18 @@ fn t2_kops_takes_down_one_member_at_a_time_and_a_master_takes_at_least_its_waits
     }
 }
 
-/// The book's cluster under a kops, with masters that take twelve minutes to boot; `faults` as a TOML array.
+/// Runs `book-ch18` with control-plane nodes that take twelve minutes to boot. `faults` is a TOML array.
 fn slow_masters(strategy: &str, faults: &str) -> Finished {
     let faults = format!("fault={faults}");
     let machine = r#"cluster.control_plane.machine={ preset = "ec2", boot = "12m" }"#;
     finished(&load("book-ch18", Some(strategy), &[machine, &faults]), 1)
 }
 
-/// A false positive of eight seconds over the gate's second look: the interval and 30 s after the termination.
+/// A fault that makes validation pass wrongly for eight seconds. Tests set `OFFSET` to cover kOps's second validation
+/// attempt, 30 s after the interval that follows the termination.
 const FALSE_POSITIVE: &str = r#"[{ kind = "false-health", at = "master-1:soak", offset = "OFFSET" }]"#;
 
-// kops pkg/instancegroups at 1.9 and at HEAD; issues 4665, 5227, 8070, 9983.
+// Source: kops pkg/instancegroups at 1.9 and at HEAD; kops issues 4665, 5227, 8070, 9983.
 #[test]
 fn t5_an_error_in_the_first_master_group_stops_kops_and_a_truthful_validation_stops_kops_2018_before_the_next() {
     let old = slow_masters("kops-2018", "[]");
@@ -179,7 +180,7 @@ fn t5_a_false_positive_leads_kops_2018_to_break_the_quorum_and_a_second_look_kee
     assert_eq!(new.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", new.outcome.upgrade.blocker);
 }
 
-/// The member that led when each old master's machine was told to stop.
+/// The etcd leader at the time when each original control-plane node was shut down.
 fn leaders_at_stops(run: &Finished) -> Vec<(u32, Option<MasterId>)> {
     let (mut leader, mut found) = (None, Vec::new());
     for record in records(run) {
@@ -192,7 +193,7 @@ fn leaders_at_stops(run: &Finished) -> Vec<(u32, Option<MasterId>)> {
     found
 }
 
-// cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane.
+// Source: cluster-api controlplane/kubeadm/reconcilers/kubeadmcontrolplane.
 #[test]
 fn t6_cluster_api_with_a_surge_never_has_fewer_healthy_voters_than_masters() {
     for seed in 1..=10 {
@@ -255,8 +256,8 @@ fn a_surge_of_none_needs_three_masters() {
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
 }
 
-/// The server that a tool was connected to is gone, and its next connection meets it again, since the load balancer has
-/// not noticed yet: nothing in the cluster changes any more, and yet the tool's next look dials another server.
+/// The upgrade tool's API server is gone, and its next connection reaches the same server, because the load balancer
+/// has not noticed yet. Although nothing else changes in the cluster, the tool's next poll must connect again.
 #[test]
 fn a_tool_whose_connection_was_refused_dials_again_at_its_next_look() {
     let outcome = common::run(&load("flaws/masters-without-surge-repaired", None, &[]), 23);

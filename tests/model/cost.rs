@@ -1,4 +1,4 @@
-//! Cost follows change, as exact event counts.
+//! The number of simulation events depends on state changes, not on request rates or idle time.
 
 use rollproof::sim::outcome::UpgradeResult;
 
@@ -12,7 +12,7 @@ fn the_request_rate_costs_no_event() {
     assert!(fast.requests.sent > 1_000 * slow.requests.sent);
 }
 
-/// A run that ends while its operator still waits for the hour.
+/// The run reaches its time limit before the upgrade starts.
 #[test]
 fn quiet_time_costs_no_event() {
     let quiet = |hours: u32| {
@@ -24,7 +24,7 @@ fn quiet_time_costs_no_event() {
     assert!(month.requests.sent > 700 * hour.requests.sent, "its users were there all the time");
 }
 
-/// The last of what the upgrade set in motion is over within the first half hour: back-offs, syncs, a late relist.
+/// Backoffs, syncs and relists caused by the upgrade all end within half an hour of it.
 #[test]
 fn quiet_time_after_a_whole_upgrade_costs_no_event() {
     let quiet = |hours: u32| {
@@ -38,7 +38,8 @@ fn quiet_time_after_a_whole_upgrade_costs_no_event() {
     assert!(month.sim_seconds - hour.sim_seconds == 719.0 * 3600.0);
 }
 
-/// What the workers' roll adds to that of the three masters, whose own share does not grow with the nodes alone.
+/// Counts only the events of the workers' upgrade, because those of the control plane are not proportional to the node
+/// count.
 #[test]
 fn events_grow_linearly_with_nodes() {
     let per_node = |nodes: u32| {

@@ -1,7 +1,7 @@
-//! Intervals over runs of the simulator hold the true rate as often as they say.
+//! Confidence intervals computed from simulated runs contain the true failure rate as often as their level says.
 //!
-//! The truth is a closed form: one of the members of etcd stops by a rate, so that a run in which it never does has
-//! probability exp(-T / mean), T being the length of the run.
+//! The true rate has a closed form: one etcd member crashes at a constant rate, so a run of length T has no crash with
+//! probability exp(-T / mean).
 
 use rayon::prelude::*;
 use rollproof::api::{Fault, Law};
@@ -11,13 +11,13 @@ use rollproof::statistics::binomial::{clopper_pearson, fewest};
 use rollproof::statistics::sequential::{Count, Decision, RateTest, confidence_sequence};
 
 const CONFIDENCE: f64 = 0.95;
-/// The mean between two stops of the member, and the length of a run, in seconds.
+/// The mean time between crashes of the etcd member, and the length of a run, in seconds.
 const MEAN: f64 = 3_000.0;
 const LENGTH: f64 = 720.0;
-/// Seeds of a repetition at most.
+/// The maximum number of seeds in one repetition of the experiment.
 const SEEDS: u64 = 100;
 
-/// A cluster that nobody upgrades, one of whose members stops now and then.
+/// A cluster without an upgrade, in which one etcd member crashes at random times.
 fn plan() -> Scenario {
     Scenario::builder("coverage")
         .version("1.30.4", "1.30.4")
@@ -30,12 +30,12 @@ fn plan() -> Scenario {
         .expect("it is valid")
 }
 
-/// The share of runs in which the member stops.
+/// The exact probability that the etcd member crashes during a run.
 fn truth() -> f64 {
     1.0 - libm::exp(-LENGTH / MEAN)
 }
 
-/// What one repetition's seeds say, one after another.
+/// Whether each seed of one repetition fails.
 fn failures(plan: &Scenario, repetition: u64) -> Vec<bool> {
     let seeds = repetition * SEEDS + 1..=(repetition + 1) * SEEDS;
     let fails = |seed| {
@@ -46,11 +46,11 @@ fn failures(plan: &Scenario, repetition: u64) -> Vec<bool> {
     seeds.map(fails).collect()
 }
 
-/// What a repetition comes to: whether its intervals hold the truth, and whether its test decides wrongly.
+/// Whether one repetition's intervals contain the true rate, and whether its sequential tests decide wrongly.
 struct Told {
-    /// After all of its seeds.
+    /// Whether the fixed-sample interval over all seeds contains the true rate.
     fixed: bool,
-    /// When a sequential test has had enough, whenever that is.
+    /// Whether the confidence sequence contains the true rate when each sequential test stops.
     stopped: bool,
     wrong: [bool; 2],
 }
@@ -58,7 +58,7 @@ struct Told {
 fn told(failures: &[bool]) -> Told {
     let truth = truth();
     let failed = failures.iter().filter(|failed| **failed).count() as u64;
-    // A bound below the truth and one above it; each may be decided wrongly with its risk.
+    // Test one bound below the true rate and one above it. Each test may be wrong with probability `risk`.
     let tests = [truth - 0.06, truth + 0.06].map(|bound| RateTest { bound, risk: 1.0 - CONFIDENCE });
     let stop = |test: &RateTest| {
         let mut count = Count::default();
@@ -81,7 +81,7 @@ fn told(failures: &[bool]) -> Told {
     }
 }
 
-/// Of so many repetitions no fewer hold the truth than would by chance in one of a thousand tests at most.
+/// Asserts that enough repetitions contain the true rate, with a false alarm probability of at most 0.1%.
 fn covers(repetitions: u64) {
     let plan = plan();
     let all: Vec<Told> = (0..repetitions).into_par_iter().map(|number| told(&failures(&plan, number))).collect();
@@ -101,7 +101,7 @@ fn a_thousand_intervals_hold_the_true_rate_as_often_as_they_say() {
 
 #[test]
 fn an_interval_that_promises_too_much_is_found_out() {
-    // An interval of 50 %, taken for one of 95 %: the limit is not so low that anything passes.
+    // Check a 50% interval against the threshold for 95%, to show that the threshold can fail.
     let plan = plan();
     let truth = truth();
     let narrow = |number| {

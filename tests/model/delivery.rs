@@ -1,7 +1,7 @@
-//! Progressive delivery: what Argo Rollouts, Flagger and a switched Service do with sound and with flawed versions.
+//! Progressive delivery: how Argo Rollouts, Flagger and a Service switch handle healthy and faulty versions.
 //!
-//! T11: a version that is never Ready leaves the availability that the rollout promises; Flagger rolls back after
-//! interval x threshold; Argo aborts once more measurements have failed than its limit allows.
+//! A version that never becomes Ready leaves the availability that the rollout guarantees. Flagger rolls back after
+//! interval x threshold, and Argo aborts once more measurements have failed than its limit allows.
 
 use rollproof::base::{Span, Time};
 use rollproof::scenario::{self, Scenario};
@@ -11,7 +11,7 @@ use rollproof::world::fact::{Fact, Loss, RolloutStage};
 use crate::common;
 use crate::common::{assert_conserved, finished};
 
-/// Ten pods of `web`, 200 requests a second on new connections, and nothing but a rollout.
+/// A scenario without an upgrade: ten `web` pods, 200 requests per second on new connections, and a rollout.
 fn text(rollout: &str, app: &str) -> String {
     format!(
         r#"
@@ -58,7 +58,7 @@ fn run(rollout: &str, app: &str) -> Finished {
     finished
 }
 
-/// When the rollout came to each stage, and with which weight.
+/// Each stage that the rollout reached, with its time and traffic weight.
 fn stages(finished: &Finished) -> Vec<(Time, RolloutStage, u32)> {
     let trace = finished.trace.as_ref().expect("it was asked for");
     let stage = |record: &rollproof::observe::trace::Record| match record.fact {
@@ -96,8 +96,8 @@ fn t11_a_deployment_whose_new_version_is_never_ready_keeps_its_replicas_but_a_qu
     assert_eq!(finished.outcome.requests.lost, 0);
 }
 
-/// Source: flagger `pkg/controller/scheduler.go`: each tick with a failed check counts one, and the tick that finds
-/// the threshold reached rolls back.
+/// Source: flagger `pkg/controller/scheduler.go`: each tick with a failed check counts one failure, and the tick that
+/// finds the threshold reached rolls back.
 #[test]
 fn t11_flagger_rolls_back_after_interval_times_threshold() {
     for (interval, threshold) in [(60, 1), (30, 3), (10, 2)] {
@@ -108,7 +108,7 @@ fn t11_flagger_rolls_back_after_interval_times_threshold() {
         let aborted = at(&finished, RolloutStage::Aborted).expect("it is rolled back");
         assert_eq!(aborted.since(first_failed), Span::secs(interval) * threshold);
         assert_eq!(weights(&finished), [10]);
-        // Half of a tenth of 200 requests a second, for the first interval and the roll back.
+        // Half of the canary's 10% of 200 requests per second fail, from the first weight until the rollback.
         let expected = 10.0 * (interval * (1 + threshold)) as f64;
         let errors = lost(&finished, Loss::ServerError) as f64;
         assert!((errors - expected).abs() < 6.0 * expected.sqrt() + 60.0, "{errors} of about {expected}");
@@ -158,8 +158,8 @@ fn an_aborted_argo_canary_with_a_router_is_scaled_down_thirty_seconds_later() {
     assert_eq!(finished.outcome.requests.lost, lost(&finished, Loss::ServerError));
 }
 
-/// Source: argo-rollouts `utils/replicaset/canary.go`: without a router a weight is a share of the pods, within
-/// maxSurge 25 % and maxUnavailable 25 %.
+/// Source: argo-rollouts `utils/replicaset/canary.go`: without a traffic router, a weight is a share of the pods,
+/// within maxSurge 25% and maxUnavailable 25%.
 #[test]
 fn without_a_router_argo_weighs_by_pods_and_keeps_most_of_them_ready() {
     let finished = run(&tool("argo-canary", "steps = \"weight 20, pause 1m, weight 50, pause 1m\""), "");
@@ -218,7 +218,8 @@ fn measurements_without_time_between_them_are_refused_where_they_are_read() {
     }
 }
 
-/// Source: argo-rollouts `utils/conditions/conditions.go`: a pause's end is progress; more pods are, too.
+/// Source: argo-rollouts `utils/conditions/conditions.go`: the end of a pause counts as progress, and so does each new
+/// pod.
 #[test]
 fn a_deadline_for_progress_runs_neither_through_a_pause_nor_on_while_pods_come() {
     let aborts = "progress_deadline = \"5m\"\nprogress_deadline_abort = true";
@@ -226,7 +227,7 @@ fn a_deadline_for_progress_runs_neither_through_a_pause_nor_on_while_pods_come()
     let canary = run(&tool("argo-canary", &format!("{steps}\n{aborts}")), "");
     assert_eq!(at(&canary, RolloutStage::Aborted), None, "{:?}", canary.outcome.upgrade.remarks);
     assert!(at(&canary, RolloutStage::Completed).is_some());
-    // One pod after another comes within a minute and a half, no two of them half a minute apart.
+    // The pods become Ready over 90 s, with gaps of less than 30 s between them.
     let slow = "start_up = { uniform = [\"5s\", \"90s\"] }";
     let aborts = "progress_deadline = \"40s\"\nprogress_deadline_abort = true";
     let switch = run(&tool("argo-blue-green", aborts), slow);
@@ -252,7 +253,7 @@ fn an_abort_gives_a_stable_set_that_has_shrunk_its_requests_back_as_its_pods_com
     assert_eq!(standing(&finished), 10);
 }
 
-/// How many pods stand at the end; the ten of the start were bound before anybody looked.
+/// The number of pods at the end of the run. The ten initial pods have no binding event in the trace.
 fn standing(finished: &Finished) -> usize {
     let trace = finished.trace.as_ref().expect("it was asked for");
     let count = |of: fn(&Fact) -> bool| trace.records.iter().filter(|record| of(&record.fact)).count();
@@ -260,7 +261,7 @@ fn standing(finished: &Finished) -> usize {
 }
 
 /// Source: flagger `pkg/controller/scheduler.go`, `rollback` (`ScaleToZero`); argo-rollouts `rollout/bluegreen.go`,
-/// `reconcileBlueGreenReplicaSets`: the set of an aborted version goes after abortScaleDownDelaySeconds.
+/// `reconcileBlueGreenReplicaSets`: an aborted version's ReplicaSet is scaled down after abortScaleDownDelaySeconds.
 #[test]
 fn a_version_that_was_rolled_back_has_no_pods_in_the_end() {
     let deadline = "progress_deadline = \"1m\"\nprogress_deadline_abort = true";
@@ -274,7 +275,7 @@ fn a_version_that_was_rolled_back_has_no_pods_in_the_end() {
     ] {
         let finished = run(&tool(name, more), app);
         assert!(at(&finished, RolloutStage::Aborted).is_some(), "{name} {more}");
-        // Ten of `web`'s old version.
+        // Only the ten pods of the old version remain.
         assert_eq!(standing(&finished), 10, "{name} {more}: {:?}", stages(&finished));
     }
 }
@@ -303,9 +304,9 @@ fn a_switched_service_whose_new_version_errs_is_switched_back() {
     let finished = run(&tool("service-switch", ""), BROKEN);
     let switched = at(&finished, RolloutStage::Weighted).expect("it is switched");
     let aborted = at(&finished, RolloutStage::Aborted).expect("it is switched back");
-    // One window of the metric after the switch.
+    // The abort comes within one metric window of the switch.
     assert!(aborted.since(switched) < Span::secs(61), "{:?}", aborted.since(switched));
-    // All of the 200 requests a second, half of them errors, for a minute.
+    // Half of 200 requests per second fail, for one minute.
     let errors = lost(&finished, Loss::ServerError);
     assert!(errors.abs_diff(6_000) < 600, "{errors}");
     assert_eq!(finished.outcome.requests.lost, errors);
@@ -317,7 +318,7 @@ fn a_preview_that_nobody_promotes_waits_for_ever_and_takes_no_request() {
     assert_eq!((weights(&finished), finished.outcome.requests.lost), (vec![], 0));
 }
 
-/// The drain of nodes and the rollout meet: the canary's sets are found again, nobody waits for ever.
+/// A canary rollout that overlaps with node drains must keep track of its ReplicaSets and not deadlock.
 #[test]
 fn a_canary_goes_on_through_an_upgrade_of_the_nodes() {
     let text = tool("flagger", "interval = \"30s\"");
@@ -340,7 +341,7 @@ fn requests_held_one_by_one_meet_errors_as_counts_do() {
         (outcome.requests.lost as f64, outcome.requests.expected_lost)
     };
     let (counts, calls) = (of("interval"), of("per-request"));
-    // One by one, the mean is over the requests that came: their number's own luck is in it.
+    // In per-request mode, the expected loss depends on the random number of arrivals, so allow 3%.
     assert!((counts.1 - calls.1).abs() < 0.03 * counts.1, "{counts:?} {calls:?}");
     for (lost, expected) in [counts, calls] {
         assert!((lost - expected).abs() < 5.0 * expected.sqrt(), "{lost} of {expected}");

@@ -1,4 +1,4 @@
-//! One seed, one digest.
+//! The same seed always gives the same run, and different seeds give different runs.
 
 use std::collections::BTreeSet;
 
@@ -40,7 +40,7 @@ fn runs_in_parallel_are_the_runs_one_by_one() {
     assert_eq!(alone, together);
 }
 
-/// Changes here mean that the model has changed: raise `MODEL_VERSION` and say why.
+/// A change of this snapshot means that the model has changed: raise `MODEL_VERSION` and document why.
 #[test]
 fn known_digests_of_the_book() {
     let book = load("book-ch18", &[]);

@@ -1,4 +1,4 @@
-//! What single kinds of faults do to a run, against the same run without them.
+//! The effect of each kind of fault, compared with the same run without it.
 
 use rollproof::observe::trace::Trace;
 use rollproof::scenario::{self, Scenario};
@@ -9,8 +9,8 @@ use rollproof::world::store::{Component, NodeReady};
 
 use crate::common::{assert_conserved, finished};
 
-/// Three masters, three workers, an app of three pods with a client beside, a strategy and whatever else the text
-/// brings.
+/// A scenario with three control-plane nodes, three workers and a three-replica workload with clients. `more` is
+/// further TOML.
 fn plan(strategy: &str, more: &str) -> Scenario {
     plan_with(strategy, more, &[])
 }
@@ -68,7 +68,7 @@ fn outcome(scenario: &Scenario, seed: u64) -> (Outcome, Trace) {
     (run.outcome, run.trace.expect("asked for"))
 }
 
-/// When such facts were told, in seconds.
+/// The times of the matching trace events, in seconds.
 fn times(trace: &Trace, is: impl Fn(&Fact) -> bool) -> Vec<f64> {
     trace.records.iter().filter(|record| is(&record.fact)).map(|record| record.at.secs_f64()).collect()
 }
@@ -81,7 +81,7 @@ fn repaired(trace: &Trace) -> f64 {
     times(trace, |fact| matches!(fact, Fact::FaultRepaired { .. }))[0]
 }
 
-/// The longest time from a pod's binding to its start, and when it started.
+/// The longest time from a pod's binding to its start, and when that pod started, in seconds.
 fn slowest_start(trace: &Trace) -> (f64, f64) {
     let bound = |fact: &Fact| if let Fact::PodBound { pod, .. } = fact { Some(*pod) } else { None };
     let pods: Vec<(f64, PodId)> =
@@ -92,8 +92,8 @@ fn slowest_start(trace: &Trace) -> (f64, f64) {
     pods.iter().filter_map(waited).fold((0.0, 0.0), |most, next| if next.0 > most.0 { next } else { most })
 }
 
-/// kubernetes pkg/kubelet/images/image_manager.go: 10 s at first, doubled each time, at most 5 min; a worker looks
-/// every 10 to 15 s.
+/// Source: kubernetes pkg/kubelet/images/image_manager.go: the backoff starts at 10 s and doubles up to 5 min; a pod
+/// worker retries every 10 to 15 s.
 #[test]
 fn while_the_registry_is_down_pods_on_new_nodes_pull_with_growing_pauses_and_start_after_its_repair() {
     let strike = fault("registry-down", "at = \"workers-1:transition\"\nlasting = \"9m\"");
@@ -123,7 +123,7 @@ fn a_throttled_registry_makes_each_new_node_wait_for_its_images() {
     assert!(longest(&slow) > 5.0 * longest(&fast), "{} {}", longest(&slow), longest(&fast));
 }
 
-/// kubernetes pkg/controller/deployment/rolling.go: old pods go only as new ones get ready.
+/// Source: kubernetes pkg/controller/deployment/rolling.go: old pods are deleted only as new ones become Ready.
 #[test]
 fn an_image_that_crashes_stops_its_rollout_with_the_old_pods_serving() {
     let more = fault("image-crash-loop", "target = \"web\"\nat = \"1m\"\nlasting = \"8m\"");
@@ -137,7 +137,8 @@ fn an_image_that_crashes_stops_its_rollout_with_the_old_pods_serving() {
     assert!(ready.len() >= 3 && ready.iter().all(|at| *at > repaired(&trace)), "{ready:?}");
 }
 
-/// kubernetes pkg/kubelet/kuberuntime doBackOff: the first restart at once, then after 10, 20, 40 s.
+/// Source: kubernetes pkg/kubelet/kuberuntime doBackOff: the first restart is immediate, the next ones come after 10,
+/// 20 and 40 s.
 #[test]
 fn a_leak_of_memory_kills_its_container_again_and_again_until_it_is_mended() {
     let more = fault("memory-kill", "target = \"web-1\"\nat = \"1m\"\nlasting = \"5m\"\nfills = \"30s\"");
@@ -165,7 +166,7 @@ fn without_a_backend_a_webhook_refuses_what_it_must_be_asked_about_until_it_is_m
         )
     };
     let refused = |fact: &Fact| matches!(fact, Fact::WebhookFailed { ignored: false, .. });
-    // kubectl pkg/drain: only 429 is tried again.
+    // Source: kubectl pkg/drain: an eviction is retried only after HTTP 429.
     let (must, trace) = outcome(&plan("kops", &more("Fail")), 2);
     assert_eq!(must.upgrade.result, UpgradeResult::Failed);
     assert!(must.upgrade.blocker.is_some_and(|blocker| blocker.contains("failed calling webhook")));
@@ -176,7 +177,7 @@ fn without_a_backend_a_webhook_refuses_what_it_must_be_asked_about_until_it_is_m
     assert_eq!(may.upgrade.result, UpgradeResult::Completed, "{:?}", may.upgrade.blocker);
 }
 
-/// A container that answers its probe before it crashes is an endpoint each time.
+/// A container that passes its readiness probe before it crashes becomes an endpoint after every restart.
 #[test]
 fn an_image_that_crashes_after_it_was_ready_loses_requests_though_old_pods_serve() {
     let more = fault("image-crash-loop", "target = \"web\"\nat = \"1m\"\nlasting = \"8m\"\nafter = \"10s\"");
@@ -184,14 +185,14 @@ fn an_image_that_crashes_after_it_was_ready_loses_requests_though_old_pods_serve
     assert!(outcome.requests.lost > 0);
 }
 
-/// A cluster without a plan, a fault in its minute, and a client that writes to etcd through each member.
+/// A cluster without an upgrade, with the fault `strike` and a synthetic probe that writes to each etcd member.
 fn with_puts(strike: &str) -> Scenario {
     let puts = "[[probe]]\nname = \"puts\"\nkind = \"etcd-put\"\ntarget = \"each-member\"\n\
                 interval = \"200ms\"\nfrom = \"30s\"\nuntil = \"150s\"\n";
     plan_with("none", &format!("{puts}{strike}"), &["strategy.start='3m'"])
 }
 
-/// Puts that were sent in these seconds: how long each took; none for one that failed.
+/// The latency of each etcd put that was sent in this interval, in seconds, or `None` for a failed put.
 fn puts(trace: &Trace, from: f64, until: f64) -> Vec<Option<f64>> {
     let of = |fact: &Fact| match *fact {
         Fact::Probed { sent, result, took, .. } if (from..until).contains(&sent.secs_f64()) => {
@@ -202,7 +203,8 @@ fn puts(trace: &Trace, from: f64, until: f64) -> Vec<Option<f64>> {
     trace.records.iter().filter_map(|record| of(&record.fact)).collect()
 }
 
-/// etcd server/etcdserver/raft.go: the leader's loop waits for its own disk; a majority does not wait for a follower.
+/// Source: etcd server/etcdserver/raft.go: the leader's loop waits for its own disk, but a quorum does not wait for one
+/// slow follower.
 #[test]
 fn a_slow_disk_of_etcds_leader_delays_every_write_and_one_of_a_follower_none() {
     let slowest = |target: &str| {
@@ -240,7 +242,8 @@ fn without_space_etcd_takes_no_write_and_leaders_lose_their_leases_while_pods_se
     assert!(down.is_empty(), "reads go on: {down:?}");
 }
 
-/// etcd raft: an election time-out of 1 to 2 s, and a round trip; Linearizable reads and writes need a majority.
+/// Source: etcd raft: an election takes a timeout of 1 to 2 s and a round trip; linearizable reads and writes need a
+/// quorum.
 #[test]
 fn a_partition_between_masters_moves_the_leadership_and_leaves_one_server_unable_to_serve() {
     let strike = fault("etcd-peer-cut", "target = \"etcd-leader\"\nat = \"1m\"\nlasting = \"1m\"");
@@ -303,8 +306,8 @@ fn checks_that_flap_take_a_server_out_of_use_again_and_again_until_they_are_mend
     assert!(turns[0].0 > 60.0 && turns[5].0 < 420.0, "{turns:?}");
 }
 
-/// etcd raft: a member whose term has grown makes the leader step down when it is heard again; pre-vote (etcd 3.5, which
-/// Kubernetes 1.22 brings) keeps the term as it was.
+/// Source: etcd raft: a reconnected member with a higher term makes the leader step down. Pre-vote (etcd 3.5, from
+/// Kubernetes 1.22) keeps the term from growing.
 #[test]
 fn a_member_cut_off_from_the_leader_only_unseats_it_when_the_path_is_back_unless_there_is_pre_vote() {
     let leads = |from: &str, to: &str| {
@@ -324,7 +327,7 @@ fn a_member_cut_off_from_the_leader_only_unseats_it_when_the_path_is_back_unless
     let (before, since) = (leads("1.14.10", "1.15.7"), leads("1.30.4", "1.31.1"));
     let new = |leads: &[f64]| leads.iter().copied().filter(|at| *at > 1.0).collect::<Vec<f64>>();
     assert!(new(&since).is_empty(), "{since:?}");
-    // Each cut is mended after a minute.
+    // Each partition heals after one minute, and the elections follow right after.
     assert!(new(&before).len() >= 3 && new(&before).iter().all(|at| (at - 60.0) % 120.0 < 5.0), "{before:?}");
 }
 
@@ -360,7 +363,8 @@ fn a_slow_load_balancer_leaves_a_server_that_is_gone_in_use_so_much_longer() {
     assert!((late - usual - 40.0).abs() < 1e-3, "{late} {usual}");
 }
 
-/// kubernetes pkg/controller/volume/attachdetach: ReadWriteOnce, so that another node waits for the detachment.
+/// Source: kubernetes pkg/controller/volume/attachdetach: a ReadWriteOnce volume must detach before another node can
+/// attach it.
 #[test]
 fn a_volume_that_does_not_detach_keeps_its_pod_from_starting_elsewhere_until_it_does() {
     let db = "[app.db]\nkind = \"StatefulSet\"\nreplicas = 1\nvolume = {}\nreadiness = { period = \"2s\" }\n";
@@ -370,7 +374,7 @@ fn a_volume_that_does_not_detach_keeps_its_pod_from_starting_elsewhere_until_it_
     let (_, free) = outcome(&plan("kops", db), 1);
     let (longest, started) = slowest_start(&held);
     assert!(slowest_start(&free).0 < 60.0, "{:?}", slowest_start(&free));
-    // A try each 2 min 2 s at most.
+    // Retries are at most 2 min 2 s apart.
     assert!(longest > 100.0 && (0.0..140.0).contains(&(started - repaired(&held))), "{longest} {started}");
 }
 
@@ -384,13 +388,14 @@ fn without_dns_new_connections_inside_fail_and_those_that_stand_serve_on() {
         1,
     );
     let lost = |client: &str| outcome.requests.by_client[client].lost;
-    // 50 a second for a minute.
+    // 50 requests per second for one minute.
     assert!((2_700..3_300).contains(&lost("web/new")), "{:?}", outcome.requests.by_client);
     assert_eq!((lost("web/kept"), lost("web/outside")), (0, 0), "{:?}", outcome.requests.by_client);
     assert_eq!(outcome.requests.by_cause.keys().collect::<Vec<_>>(), ["dns"]);
 }
 
-/// client-go tools/leaderelection: a leader gives up 10 s after its last renewal, by its own clock; others wait for 15 s.
+/// Source: client-go tools/leaderelection: a leader steps down 10 s after its last renewal, by its own clock; the other
+/// candidates wait 15 s.
 #[test]
 fn a_leader_whose_clock_is_slow_leads_on_after_another_has_taken_its_lease() {
     let cut = fault("node-link-cut", "target = \"kcm-leader\"\nat = \"1m\"\nlasting = \"2m\"");
@@ -428,8 +433,8 @@ fn containers_that_never_listen_hold_their_rollout_up_and_come_to_serve_once_the
     assert!(times(&trace, |fact| matches!(fact, Fact::PodRestarted { .. })).is_empty(), "it has no liveness probe");
 }
 
-/// The node controller marks 20 pods a second, and goes on when the node is back. Source: kubelet
-/// `pkg/kubelet/status/status_manager.go`, `needsReconcile`.
+/// The node lifecycle controller marks 20 pods a second as not Ready, and continues after the node is back. Source:
+/// kubelet `pkg/kubelet/status/status_manager.go`, `needsReconcile`.
 #[test]
 fn pods_that_are_marked_when_their_kubelet_is_back_already_become_ready_again() {
     let many = "[app.many]\nreplicas = 1500\ncpu = \"1m\"\nmemory = \"1Mi\"\n";

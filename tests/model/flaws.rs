@@ -1,5 +1,5 @@
-//! Twins: each scenario of `scenarios/flaws` with its one planted flaw is refuted, by a run whose chain of causes names
-//! it; the repaired one holds. Nothing is checked statically here.
+//! Each scenario in `scenarios/flaws` has one planted flaw and must be refuted with a causal chain that names it, while
+//! its `-repaired` twin holds. Static checks are disabled, so the simulation has to find the flaw.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -9,7 +9,8 @@ use rollproof::prove::{Ask, NoJournal, Proof, Work, ask, prove};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::Verdict;
 
-/// A flaw: its scenario, how many faults it takes, the law it breaks, and what its chain must say.
+/// A planted flaw: its scenario, the number of faults that expose it, the violated invariant, and text that its causal
+/// chain must contain.
 struct Flaw {
     name: &'static str,
     faults: u32,
@@ -59,7 +60,7 @@ fn load(name: &str) -> Scenario {
 }
 
 fn proved(plan: &Scenario, flaw: &Flaw) -> Proof {
-    // One kind of fault is enough to show this flaw, and quick.
+    // One kind of fault is enough to expose these flaws, and keeps the proof fast.
     let kinds = ask::kinds(&["etcd-member-stop".to_owned()]).expect("a kind");
     let laws = (flaw.faults > 0).then(|| vec![flaw.law]);
     let ask = Ask {
@@ -92,8 +93,8 @@ fn every_flaw_is_refuted_by_a_chain_that_names_it_and_every_repaired_twin_holds(
     }
 }
 
-/// What looks like a flaw and is none: an app without a hook that itself serves on for a while after SIGTERM, as long as
-/// every proxy follows within that while.
+/// A missing preStop hook is harmless if the application itself keeps serving after SIGTERM until every kube-proxy has
+/// updated its rules.
 #[test]
 fn a_pre_stop_of_zero_is_harmless_where_the_app_itself_waits_for_longer_than_the_slowest_proxy() {
     let proof = |changes: &[&str]| {
@@ -118,8 +119,8 @@ fn the_folder_holds_pairs_of_twins_and_nothing_else() {
     assert_eq!(found, FLAWS.iter().flat_map(twins).collect());
 }
 
-/// A search over plans near a repaired twin finds the flaw of the other, and makes it a short scenario in which nothing
-/// else is to blame.
+/// Property-based search: among random mutations of a repaired scenario, it finds the planted flaw and shrinks it to a
+/// short scenario with no other flaw.
 #[cfg(feature = "proptest")]
 mod searched {
     use super::*;
@@ -130,16 +131,16 @@ mod searched {
     use toml::{Table, Value};
 
     const CASES: u32 = 1_000;
-    /// Lines that a flaw takes at most, empty ones not counted.
+    /// The maximum number of non-empty lines in a shrunk scenario.
     const LINES: usize = 25;
 
-    /// Whether it is searched for here: by itself, and by a scenario that is run in milliseconds. An autoscaler without
-    /// its metrics takes 28 lines and a hundred times as long: an app, its load, the app that has the metrics, their nodes.
+    /// Selects the flaws that need no fault and run in milliseconds. `metrics-drained` needs 28 lines and a hundred
+    /// times as long, because it has an autoscaled workload, its load and a metrics server.
     fn is_searched(flaw: &Flaw) -> bool {
         flaw.faults == 0 && flaw.name != "metrics-drained"
     }
 
-    /// A key of a scenario with its value; `None`: it is not given.
+    /// A scenario key's path and its value, or `None` if the key is absent.
     type Leaf = (Vec<String>, Option<Value>);
 
     fn leaves(table: &Table, path: &[String]) -> Vec<Leaf> {
@@ -153,7 +154,7 @@ mod searched {
         table.iter().flat_map(within).collect()
     }
 
-    /// What makes one scenario the other: the keys in which they differ, as `to` has them.
+    /// The key changes that turn the scenario `from` into `to`.
     fn changes(from: &Table, to: &Table) -> Vec<Leaf> {
         let (old, new) = (leaves(from, &[]), leaves(to, &[]));
         let gone = old.iter().filter(|(path, _)| new.iter().all(|(other, _)| other != path));
@@ -188,8 +189,8 @@ mod searched {
         scenario::document(&load(name)).parse().expect("it is TOML")
     }
 
-    /// Plans near the repaired twin: any of its keys as the flawed one has them, now and then one as some other flaw has
-    /// it, where the plan is valid with it.
+    /// Generates valid mutations of the repaired scenario. Each change of this flaw is applied with probability 0.5,
+    /// and each change of another flaw with probability 0.05.
     fn near(flaw: &Flaw, all: &[Leaf]) -> impl Strategy<Value = Case> + use<> {
         let repaired = table(&format!("{}-repaired", flaw.name));
         let own = changes(&repaired, &table(flaw.name));
@@ -203,7 +204,8 @@ mod searched {
         })
     }
 
-    /// Fails where the plan breaks the law, and keeps all of them once the keys of the repaired twin are in their place.
+    /// The searched property. It fails if the scenario violates the flaw's invariant but holds once the repairs in
+    /// `mends` are applied.
     fn is_not_to_blame(flaw: &Flaw, mends: &[Leaf], case: &Case) -> Result<(), TestCaseError> {
         let breaks = case.run().is_ok_and(|outcome| outcome.reasons.iter().any(|reason| reason.law == flaw.law));
         let whole: Table = case.toml().parse().expect("it is TOML");

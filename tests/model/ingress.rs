@@ -1,11 +1,12 @@
-//! Users behind a tier: an ingress with a watch of its own, or a front end that calls the app.
+//! Clients that reach a workload through a front tier: an ingress controller that watches endpoints itself, or a
+//! frontend that calls the Service.
 
 use rollproof::scenario::{self, Scenario};
 use rollproof::world::fact::{Fact, Loss};
 
 use crate::common::{assert_conserved, finished, run};
 
-/// Users of `web` through `front`, while `web` or `front` is rolled out anew.
+/// Clients call `web` through `front`, while the workload named `rolled` gets a rolling restart.
 fn scenario(router: &str, rolled: &str, web: &str, front: &str, group: &str) -> Scenario {
     let restart = |app: &str| if rolled == app { "restart_at = \"2m\"" } else { "" };
     let text = format!(
@@ -75,7 +76,7 @@ fn a_tier_and_an_app_that_both_leave_with_care_lose_nothing() {
     }
 }
 
-/// A request lost at either hop is the user's: the app's care does not help where the tier has none.
+/// A request lost at either hop counts, so a graceful backend does not make up for an abrupt front tier.
 #[test]
 fn an_abrupt_tier_loses_requests_though_the_app_behind_it_is_careful() {
     let finished = finished(&scenario("envoy", "front", CAREFUL, ABRUPT, ""), 1, true);
@@ -92,8 +93,8 @@ fn an_abrupt_tier_loses_requests_though_the_app_behind_it_is_careful() {
     assert_eq!(lost, finished.outcome.requests.lost);
 }
 
-/// Source: ingress-nginx `--sync-rate-limit` 0.3: a sync each 3.3 s; Envoy is told at once. Without further tries the
-/// slower watch loses more.
+/// Source: ingress-nginx `--sync-rate-limit` 0.3 allows one sync every 3.3 s, while Envoy is updated immediately.
+/// Without retries, the slower one loses more.
 #[test]
 fn the_tiers_own_watch_is_the_lag_that_an_abrupt_app_pays_for() {
     let once = |router: &str| format!("{{ preset = \"{router}\", next_tries = 0 }}");
@@ -107,7 +108,7 @@ fn the_tiers_own_watch_is_the_lag_that_an_abrupt_app_pays_for() {
     assert!(nginx > 3 * envoy && envoy > 0, "{nginx} {envoy}");
 }
 
-/// Source: nginx `proxy_next_upstream error timeout`: a pod that refuses costs a user nothing.
+/// Source: nginx `proxy_next_upstream error timeout`: a refused connection is retried on the next pod.
 #[test]
 fn a_tier_that_tries_the_next_pod_saves_what_one_refuses() {
     let scenario = scenario("nginx", "web", ABRUPT, CAREFUL, "");
@@ -118,7 +119,7 @@ fn a_tier_that_tries_the_next_pod_saves_what_one_refuses() {
     }
 }
 
-/// Means of losses over seeds, with their error, of requests sent as counts and one by one.
+/// Compares the mean loss over many seeds in interval mode and per-request mode with a z-test.
 #[test]
 fn counts_and_single_requests_agree_behind_a_tier() {
     let group = "idempotent = false\nsteps = [{ at = \"4m\", rps = 0 }]";

@@ -1,4 +1,4 @@
-//! Machines that are refused, fail or never join, and what each tool makes of it.
+//! How upgrade tools and autoscalers handle instances that cannot be launched, fail, or never join the cluster.
 
 use rollproof::observe::trace::Trace;
 use rollproof::scenario::{self, Scenario};
@@ -10,8 +10,8 @@ use rollproof::world::store::NodeReady;
 
 use crate::common::{assert_conserved, finished};
 
-/// Three masters, three workers in three zones, an app of three pods whose users are outside of the pool; a strategy
-/// and whatever else the text brings.
+/// A scenario with three control-plane nodes, three workers in three zones and a three-replica workload. `more` is
+/// further TOML.
 fn plan(strategy: &str, more: &str) -> Scenario {
     let text = format!(
         r#"
@@ -60,14 +60,15 @@ fn refusals(trace: &Trace) -> Vec<(f64, Refusal)> {
     trace.records.iter().filter_map(|r| refused(r.fact).map(|why| (r.at.secs_f64(), why))).collect()
 }
 
-/// Workers that were launched, in order.
+/// The worker nodes that were launched, in order.
 fn launched(trace: &Trace) -> Vec<NodeId> {
     let of = |fact| if let Fact::MachineLaunched { node } = fact { Some(node) } else { None };
     let all = trace.records.iter().filter_map(|record| of(record.fact));
     all.filter(|node| trace.names.master_of.get(*node).is_some_and(Option::is_none)).collect()
 }
 
-/// EKS: "NodeCreationFailure", the update fails; the reference names no time, ours is 15 min.
+/// EKS fails the update with "NodeCreationFailure". Its documentation gives no time limit, so the model estimates 15
+/// min.
 #[test]
 fn a_surge_that_the_quota_refuses_fails_eks_after_its_limit_with_the_old_nodes_untouched() {
     let scenario = plan("eks-managed", "[cluster.cloud]\nquota = 6");
@@ -80,7 +81,8 @@ fn a_surge_that_the_quota_refuses_fails_eks_after_its_limit_with_the_old_nodes_u
     assert_eq!(outcome.pods.moves, 0);
 }
 
-/// Amazon EC2 Auto Scaling retries for ever; ours: 30 s at first, doubling to 5 min.
+/// Amazon EC2 Auto Scaling retries indefinitely. The model estimates a backoff that starts at 30 s and doubles up to 5
+/// min.
 #[test]
 fn a_group_asks_again_with_doubling_pauses_until_its_quota_is_raised() {
     let strike = fault("quota-refused", "at = \"workers:surge-wait\"\nlasting = \"7m\"");
@@ -96,7 +98,7 @@ fn a_group_asks_again_with_doubling_pauses_until_its_quota_is_raised() {
     assert_eq!(waits, [0.0, 30.0, 60.0, 120.0]);
 }
 
-/// Amazon EC2 Auto Scaling, "Availability Zone distribution".
+/// Source: Amazon EC2 Auto Scaling, "Availability Zone distribution".
 #[test]
 fn an_auto_scaling_group_launches_in_another_zone_and_a_group_of_one_zone_waits() {
     let strike = fault("zone-capacity", "target = \"zone-2\"\nat = \"workers-2:draining\"\nlasting = \"30m\"");
@@ -115,7 +117,7 @@ fn an_auto_scaling_group_launches_in_another_zone_and_a_group_of_one_zone_waits(
     assert!(waits.1 > 0);
 }
 
-/// Ministry of Justice, 2020-08-07: one master of three was not replaced for 40 minutes.
+/// Source: Ministry of Justice incident, 2020-08-07: one of three control-plane nodes was not replaced for 40 minutes.
 #[test]
 fn a_master_waits_for_its_own_zone_and_leaves_the_others_without_a_margin() {
     let strike = fault("zone-capacity", "target = \"zone-2\"\nat = \"master-2:transition\"\nlasting = \"40m\"");
@@ -147,7 +149,7 @@ fn machines_of_a_bad_image_run_and_never_become_nodes() {
     }
 }
 
-/// The group's own health check knows machines, not kubelets.
+/// A node group's health check sees only the instance, not the kubelet.
 #[test]
 fn a_group_replaces_a_machine_that_does_not_boot_and_keeps_one_that_does_not_join() {
     let launches = |effect: &str| {
@@ -226,13 +228,13 @@ fn zones_are_those_of_the_machines_not_of_their_places() {
     let strike = fault("zone-capacity", "target = \"zone-1\"\nat = \"workers:surge-wait\"\nlasting = \"never\"");
     let scenario = plan("eks-managed", &strike);
     let run = finished(&scenario, 1, true);
-    // All six fall to zones 2 and 3, so that no new node stands in zone 1, for which EKS waits.
+    // All six surge nodes land in zones 2 and 3, while EKS waits for a new node in zone 1.
     let blocker = run.outcome.upgrade.blocker.expect("it fails");
     assert!(blocker.contains("no new node is ready in zone 1"), "{blocker}");
     assert_eq!(launched(&run.trace.expect("asked for")).len(), 6);
 }
 
-/// Amazon EC2 Auto Scaling: the termination policy; EKS lowers the size of the group step by step.
+/// Source: Amazon EC2 Auto Scaling termination policies. EKS scales the group down step by step.
 #[test]
 fn who_goes_when_an_eks_group_shrinks_is_its_policy() {
     let last_to_go = |policy: &str| {
@@ -250,7 +252,7 @@ fn who_goes_when_an_eks_group_shrinks_is_its_policy() {
         };
         trace.records.iter().filter_map(off).collect::<Vec<_>>()
     };
-    // Six ahead, then three in place of the old ones.
+    // Six surge nodes are launched first, then three replacements for the old nodes.
     let mut oldest = last_to_go("oldest-template");
     oldest.sort_unstable();
     assert_eq!(oldest, [0, 1, 2, 3, 4, 5]);
@@ -258,7 +260,8 @@ fn who_goes_when_an_eks_group_shrinks_is_its_policy() {
     assert!(newest.len() == 6 && newest[..3].iter().any(|at| *at >= 6), "the replacements go first: {newest:?}");
 }
 
-/// Upgrade blocked by a budget whose pod finds no node: both are named, and what the cloud refused.
+/// If a PDB blocks the drain because a replacement pod is Pending, the blocker names both, and why the pod cannot be
+/// scheduled.
 #[test]
 fn a_stall_names_the_budget_the_pending_pod_and_why_no_node_takes_it() {
     let more = "[app.big]\nreplicas = 6\ncpu = 900\npdb = { max_unavailable = 1 }\n";
@@ -280,7 +283,7 @@ fn an_autoscaler_takes_the_fresh_surge_nodes_of_a_plan_that_waits_long_between_i
         let spec = std::sync::Arc::make_mut(&mut scenario.spec);
         let workers = spec.pools.ids().next().expect("a pool");
         spec.pools[workers].size = Some((1, 20));
-        // A kept budget and a long grace make each drain take minutes.
+        // The PDB and a long preStop hook make each drain take minutes.
         let web = spec.apps.ids().next().expect("an app");
         spec.apps[web].pre_stop = rollproof::base::Span::mins(6);
         spec.apps[web].grace = rollproof::base::Span::mins(8);
@@ -289,7 +292,7 @@ fn an_autoscaler_takes_the_fresh_surge_nodes_of_a_plan_that_waits_long_between_i
     let (alone, _) = outcome(&sized(""), 1);
     let (fought, _) = outcome(&sized(&beside("cluster-autoscaler", "")), 1);
     assert_eq!(alone.upgrade.result, UpgradeResult::Completed);
-    // The pool's own three machines are old ones: whatever has a higher number came with the surge.
+    // The original nodes are numbered 1 to 3, so higher numbers are surge nodes.
     let is_fresh = |label: &str| {
         label.strip_prefix("workers-").is_some_and(|number| number.parse::<u32>().is_ok_and(|number| number > 3))
     };
@@ -326,7 +329,8 @@ fn a_descheduler_spends_the_budget_that_a_drain_waits_for() {
     assert_eq!(with.pdb_violations, 0);
 }
 
-/// An app of two pods that want 16 requests a second each, from four at most of its users' rates.
+/// Adds a workload with a HorizontalPodAutoscaler of 2 to 8 replicas and a metrics server. The load starts at 32
+/// requests per second and changes by `steps`.
 fn scaled(hpa: &str, steps: &str, more: &str) -> Scenario {
     let text = format!(
         r#"
@@ -357,8 +361,8 @@ fn scalings(trace: &Trace) -> Vec<(f64, u32)> {
     trace.records.iter().filter_map(|record| of(record.fact).map(|to| (record.at.secs_f64(), to))).collect()
 }
 
-/// Source: kubernetes podautoscaler: sync 15 s, metrics 15 s old, at most four more or twice as many at once;
-/// 5 minutes before fewer.
+/// Source: kubernetes podautoscaler: it syncs every 15 s on metrics that are 15 s old, adds at most four pods or
+/// doubles them in one step, and waits 5 minutes before scaling down.
 #[test]
 fn an_autoscaler_of_pods_follows_load_up_at_once_and_down_after_five_minutes() {
     let steps = "[{ at = \"5m\", rps = 128 }, { at = \"8m\", rps = 32 }]";
@@ -384,7 +388,7 @@ fn without_metrics_nothing_is_scaled_until_they_are_back() {
     };
     let (with, without) = (at(""), at(dies));
     assert!((315.0..331.0).contains(&with), "{with}");
-    // The next pod of metrics takes four minutes to start.
+    // The replacement metrics pod takes four minutes to start.
     assert!((290.0 + 240.0 + 15.0..290.0 + 240.0 + 90.0).contains(&without), "{without}");
 }
 
@@ -396,7 +400,7 @@ fn an_app_that_nothing_scales_costs_an_autoscaled_run_nothing() {
     assert!(steady.events.abs_diff(without.events) <= 2, "{} {}", steady.events, without.events);
 }
 
-/// A network plugin that each node gets as a pod. Its image comes from a registry.
+/// A CNI plugin that runs as a DaemonSet, whose image must be pulled from a registry.
 const PLUGIN: &str = "\
 [app.cni]
 kind = \"DaemonSet\"
@@ -406,13 +410,14 @@ host_network = true
 image_pull = \"20s\"
 ";
 
-/// When a machine's Node said Ready for the first time.
+/// When the node first became Ready, in seconds.
 fn ready_at(trace: &Trace, node: NodeId) -> Option<f64> {
     let ready = |fact| matches!(fact, Fact::NodeReadyIs { node: of, ready: NodeReady::True } if of == node);
     trace.records.iter().find(|record| ready(record.fact)).map(|record| record.at.secs_f64())
 }
 
-/// Kubelet: "container runtime network not ready: cni plugin not initialized", `pkg/kubelet/nodestatus`, ReadyCondition.
+/// Source: kubelet `pkg/kubelet/nodestatus`, ReadyCondition: "container runtime network not ready: cni plugin not
+/// initialized".
 #[test]
 fn a_new_node_is_ready_once_its_network_plugins_pod_has_started_there() {
     let (with, trace) = outcome(&plan("kops", PLUGIN), 1);
@@ -432,8 +437,8 @@ fn a_new_node_is_ready_once_its_network_plugins_pod_has_started_there() {
     }
 }
 
-/// Incident A34 of EKS 1.25 (2024-02): an add-on that did not start on new nodes, none of which got Ready; the group's
-/// upgrade failed, the old nodes went on.
+/// Source: incident A34 of EKS 1.25 (2024-02). An add-on did not start on new nodes, so none became Ready. The node
+/// group's upgrade failed, and the old nodes kept running.
 #[test]
 fn new_nodes_whose_network_plugin_does_not_come_are_never_ready_and_the_plan_stops() {
     let strike = fault("registry-down", "at = \"workers-1:transition\"\nlasting = \"never\"");
@@ -452,7 +457,7 @@ fn new_nodes_whose_network_plugin_does_not_come_are_never_ready_and_the_plan_sto
     );
 }
 
-/// Kubelet: a sandbox without a plugin fails, and is tried again after `backOffPeriod`, 10 s.
+/// Source: kubelet: creating a pod sandbox fails without a CNI plugin, and is retried after `backOffPeriod`, 10 s.
 #[test]
 fn while_its_network_plugin_is_away_a_node_makes_no_sandbox_and_running_pods_go_on() {
     let crashes = fault("image-crash-loop", "target = \"cni\"\nat = \"55s\"\nlasting = \"5m\"");

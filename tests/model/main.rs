@@ -1,6 +1,7 @@
-//! Whole runs and proofs through the library.
+//! Integration tests of whole runs and proofs through the library.
 //!
-//! They are one program: what they share is compiled once, and no core waits for the slowest test of a file.
+//! They form one binary, so that shared code is compiled once and no core idles while the slowest test of a file
+//! finishes.
 
 #[path = "../common/mod.rs"]
 mod common;

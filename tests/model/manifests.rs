@@ -1,5 +1,5 @@
-//! What users' manifests say of where pods may run and of what a drain may do with them: several pools, bare pods, Jobs,
-//! data and disks of one node.
+//! How workload settings affect scheduling and drains: multiple node pools, bare pods, Jobs, emptyDir data and local
+//! volumes.
 
 use rollproof::prove::checks::all;
 use rollproof::scenario::{self, Scenario, resolved, schema};
@@ -9,7 +9,7 @@ use rollproof::world::fact::Fact;
 
 use crate::common::finished;
 
-/// Three pools of two workers each, these apps, and nobody who upgrades anything.
+/// A scenario with three node pools of two workers each, these workloads, and no upgrade.
 fn cluster(apps: &str, overrides: &[&str]) -> Scenario {
     match read(apps, overrides) {
         Ok(scenario) => scenario,
@@ -41,18 +41,18 @@ tail = \"10s\"
     scenario::parse("manifests.toml", &format!("{head}{apps}"), &overrides, None).map_err(|refused| refused.to_string())
 }
 
-/// Workers are replaced one after another.
+/// Overrides for a kOps upgrade that replaces the workers one at a time.
 const ROLL: [&str; 2] =
     ["cluster.version.to=\"1.29.5\"", "strategy={ name = \"kops\", instance_groups = \"workers\" }"];
 
-/// The machine of each pod of an app that ever had one, by its label.
+/// The node names of all pods of a workload that were ever bound.
 fn hosts<'f>(finished: &'f Finished, app: &'f str) -> Vec<&'f str> {
     let trace = finished.trace.as_ref().expect("asked for");
     let pods = trace.names.pods.entries().filter(|(pod, _)| trace.names.apps[trace.names.app_of[*pod]] == app);
     pods.filter_map(|(pod, _)| Some(trace.names.nodes[trace.hosts[pod]?].as_str())).collect()
 }
 
-/// Source: kubernetes nodeAffinity, `In` with several values; a DaemonSet has one pod on each node that it suits.
+/// Source: kubernetes nodeAffinity, `In` with several values; a DaemonSet has one pod on each matching node.
 #[test]
 fn pods_run_in_any_of_their_pools_and_in_no_other() {
     let apps = "\
@@ -96,7 +96,7 @@ fn one_pool_or_several_are_read_printed_and_described_alike() {
     }
 }
 
-/// `kubectl drain` of one node, with these settings.
+/// Runs `kubectl drain` on the busiest node, with these extra strategy settings.
 fn drained(apps: &str, settings: &str) -> Finished {
     let drain = format!("strategy={{ name = \"kubectl-drain\", nodes = \"busiest\", start = \"1m\"{settings} }}");
     finished(
@@ -106,7 +106,7 @@ fn drained(apps: &str, settings: &str) -> Finished {
     )
 }
 
-/// When pods of an app were created and gone in the run.
+/// The times at which a workload's pods were created, and those at which their deletion began.
 fn comings(finished: &Finished, app: &str) -> (Vec<f64>, Vec<f64>) {
     let trace = finished.trace.as_ref().expect("asked for");
     let (mut created, mut gone) = (Vec::new(), Vec::new());
@@ -125,7 +125,8 @@ fn comings(finished: &Finished, app: &str) -> (Vec<f64>, Vec<f64>) {
 
 const BARE: &str = "[app.tool]\nkind = \"Pod\"\nreplicas = 4\n";
 
-/// Source: kubectl `pkg/drain/filters.go` unreplicatedFilter: nothing is evicted, others' pods neither.
+/// Source: kubectl `pkg/drain/filters.go` unreplicatedFilter: no pod on the node is evicted, not even those with a
+/// controller.
 #[test]
 fn kubectl_refuses_a_node_with_bare_pods_before_it_evicts_anything() {
     let apps = format!("{BARE}[app.web]\nreplicas = 4\n");
@@ -142,7 +143,8 @@ fn kubectl_refuses_a_node_with_bare_pods_before_it_evicts_anything() {
     assert_eq!(created.len(), gone.len(), "a Deployment does");
 }
 
-/// Source: the same file: localStorageFilter comes first, and the first filter that holds a pod back speaks for it.
+/// Source: kubectl `pkg/drain/filters.go`: localStorageFilter comes first, and only the first filter that rejects a pod
+/// is reported.
 #[test]
 fn kubectl_refuses_data_in_an_empty_dir_unless_it_may_delete_it() {
     let apps = format!("{BARE}[app.cache]\nreplicas = 4\nlocal_data = true\n");
@@ -153,13 +155,13 @@ fn kubectl_refuses_data_in_an_empty_dir_unless_it_may_delete_it() {
     assert!(why.contains("--delete-emptydir-data") && !why.contains("--force"), "{why}");
     let taken = drained("[app.cache]\nreplicas = 4\nlocal_data = true\n", ", delete_emptydir_data = true");
     assert_eq!(taken.outcome.upgrade.result, UpgradeResult::Completed, "{:?}", taken.outcome.upgrade.blocker);
-    // A DaemonSet's pods are left alone before anybody looks at their data.
+    // DaemonSet pods are skipped before the check for local storage.
     let agent = "[app.agent]\nkind = \"DaemonSet\"\nlocal_data = true\n";
     assert_eq!(drained(agent, ", ignore_daemonsets = true").outcome.upgrade.result, UpgradeResult::Completed);
 }
 
-/// Source: kubernetes `job_controller.go` isPodFailed, DefaultJobPodFailureBackOff: a pod that is deleted has failed, and
-/// the next one comes 10 s later.
+/// Source: kubernetes `job_controller.go` isPodFailed, DefaultJobPodFailureBackOff: a deleted pod counts as failed, and
+/// its replacement is created 10 s later.
 #[test]
 fn a_job_makes_its_pods_anew_after_a_pause() {
     let finished = drained("[app.batch]\nkind = \"Job\"\nspread = \"together\"\n", "");
@@ -191,7 +193,7 @@ fn a_manual_that_drains_without_flags_stops_where_a_tool_goes_on() {
     }
 }
 
-/// Nobody makes a new template's pods: a plan that asks for them says so instead of waiting for ever.
+/// Bare pods have no controller to roll them out, so such a stage must fail instead of waiting forever.
 #[test]
 fn a_plan_cannot_roll_bare_pods_out() {
     let ended = upgraded(BARE, "name = \"plan\", stage = [{ rollout = \"tool\" }]").outcome.upgrade;
@@ -199,7 +201,8 @@ fn a_plan_cannot_roll_bare_pods_out() {
     assert!(ended.result == UpgradeResult::Failed && why.contains("cannot roll out `tool`"), "{why}");
 }
 
-/// Source: kubernetes `disruption.go` getExpectedScale: neither bare pods nor a Job have a scale to take a share of.
+/// Source: kubernetes `disruption.go` getExpectedScale: neither bare pods nor Jobs have a scale, which maxUnavailable
+/// needs.
 #[test]
 fn a_budget_by_scale_lets_no_bare_pod_and_no_jobs_pod_go() {
     for kind in ["Pod", "Job"] {
@@ -211,7 +214,7 @@ fn a_budget_by_scale_lets_no_bare_pod_and_no_jobs_pod_go() {
     }
 }
 
-/// What is proposed is allowed: none to a DaemonSet, which drains leave alone, and a number where there is no scale.
+/// No PDB is suggested for a DaemonSet, which drains skip. Pods without a scale get an integer minAvailable.
 #[test]
 fn a_budget_is_proposed_only_to_pods_that_drains_evict_and_in_a_form_that_allows_something() {
     let users = "[app.tool.traffic.users]\nfrom = \"pool:spare\"\nconnections = \"new\"\nrps = 1\n";
@@ -251,19 +254,19 @@ readiness = { period = \"2s\" }
 volume = { binds = \"node\" }
 ";
 
-/// An upgrade of a cluster with these apps.
+/// Runs a patch upgrade of a cluster with these workloads.
 fn upgraded(apps: &str, strategy: &str) -> Finished {
     finished(&cluster(apps, &["cluster.version.to=\"1.29.5\"", &format!("strategy={{ {strategy} }}")]), 1, true)
 }
 
-/// Where each pod of this name was bound, in the order of their creation.
+/// The node of each successive pod with this name, or `None` for a pod that was never bound.
 fn homes<'f>(finished: &'f Finished, pod: &str) -> Vec<Option<&'f str>> {
     let trace = finished.trace.as_ref().expect("asked for");
     let pods = trace.names.pods.entries().filter(|(_, name)| *name == pod);
     pods.map(|(pod, _)| trace.hosts[pod].map(|node| trace.names.nodes[node].as_str())).collect()
 }
 
-/// How many pods of an app became Ready in the run.
+/// How many of a workload's pods became Ready during the run.
 fn came_back(finished: &Finished, app: &str) -> usize {
     let trace = finished.trace.as_ref().expect("asked for");
     let ready = trace.records.iter().filter(|record| match record.fact {
@@ -273,7 +276,7 @@ fn came_back(finished: &Finished, app: &str) -> usize {
     ready.count()
 }
 
-/// Source: Kubernetes documentation, "Volumes", local: the node affinity of the volume leaves its pod one node.
+/// Source: Kubernetes documentation, "Volumes", local: the volume's node affinity confines its pod to one node.
 #[test]
 fn a_pod_whose_volume_is_on_a_nodes_disk_waits_for_that_node() {
     let finished = upgraded(DB, "name = \"kubeadm\"");
@@ -285,7 +288,7 @@ fn a_pod_whose_volume_is_on_a_nodes_disk_waits_for_that_node() {
     assert_eq!(came_back(&finished, "db"), 2);
 }
 
-/// The node that the volume's affinity names is never there again; who waits for pods gives up by his own rules.
+/// The node in the volume's affinity never returns. The upgrade fails only if the tool waits for that pod.
 #[test]
 fn a_pod_whose_volume_went_with_its_machine_waits_for_ever() {
     let finished = upgraded(DB, "name = \"kops\"");
@@ -297,7 +300,7 @@ fn a_pod_whose_volume_went_with_its_machine_waits_for_ever() {
     assert!(why.contains("db-") && why.contains("without the pod's local volume"), "{why}");
 }
 
-/// Source: kubernetes `pkg/volume/local`: the node is there again, and the volume's path is not.
+/// Source: kubernetes `pkg/volume/local`: after reimaging, the node returns but the volume's path does not.
 #[test]
 fn a_wiped_disk_has_the_volume_no_more_and_a_reboot_leaves_it() {
     for (transition, back) in [("upgrade", 2), ("reimage", 0)] {
@@ -337,7 +340,7 @@ fn a_volume_of_one_node_is_read_printed_and_pointed_at() {
     assert_eq!(rules("[app.files]\nvolume = { binds = \"zone\" }\n", "kops"), Vec::<String>::new());
 }
 
-/// The resolved form means the same, and both are valid by the schema.
+/// Asserts that the resolved scenario parses to the same spec and conforms to the JSON Schema.
 fn assert_reads_back(scenario: &Scenario) {
     let text = resolved(scenario);
     let again = scenario::parse("again.toml", text, &[], None).unwrap_or_else(|refused| panic!("{refused}\n{text}"));

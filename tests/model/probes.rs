@@ -1,6 +1,6 @@
-//! Measuring clients of the control plane see what those of a real cluster saw.
+//! Synthetic probes of the control plane see what the probes of a real cluster saw.
 //!
-//! Measured: Kubernetes 1.20.2 with etcd 3.4.23 on three masters, `scenarios/measured-cluster.toml`.
+//! Measured on Kubernetes 1.20.2 with etcd 3.4.23 and three control-plane nodes: `scenarios/measured-cluster.toml`.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,13 @@ use rollproof::world::store::ApiError;
 
 use crate::common::{finished, load};
 
-/// When the fault of these scenarios strikes, seconds.
+/// When the fault of these scenarios is injected, in seconds.
 const STRIKE: f64 = 20.0;
-/// Sleep between two puts of the measuring script, seconds.
+/// The measuring script's sleep between two etcd puts, in seconds.
 const SLEEP: f64 = 0.020;
 
-/// A bare control plane of `members` masters whose etcd leader gets a signal; one put every 20 ms to each member.
-/// `api`: whether API servers run and watch.
+/// A control plane of `members` nodes whose etcd leader gets `signal`, with one put to each member every 20 ms. `api`
+/// says whether the API servers, which watch etcd, keep running.
 fn leader_stops(members: u32, signal: &str, api: bool, etcd: &str) -> Scenario {
     let stops = |master| {
         format!(
@@ -63,12 +63,12 @@ lasting = "never"
     }
 }
 
-/// etcd as of the measured cluster.
+/// The etcd version of the measured cluster, which has no pre-vote.
 const MEASURED: &str = r#"version = { from = "3.4.23", to = "3.4.23" }"#;
-/// The same with pre-vote, as from 3.5 on.
+/// An etcd version with pre-vote, the default since 3.5.
 const WITH_PRE_VOTE: &str = r#"version = { from = "3.5.16", to = "3.5.16" }"#;
 
-/// What the survivors' probes saw: by master, whoever was hit left out.
+/// The probe results of the etcd members that were not stopped.
 fn survivors(scenario: &Scenario, seed: u64) -> Vec<ProbeFigures> {
     let run = finished(scenario, seed, true);
     let trace = run.trace.expect("it was asked for");
@@ -78,7 +78,7 @@ fn survivors(scenario: &Scenario, seed: u64) -> Vec<ProbeFigures> {
     survive.map(|(_, figures)| figures.clone()).collect()
 }
 
-/// The member that stopped.
+/// The first etcd member that stopped.
 fn stopped(trace: &Trace) -> MasterId {
     let stop = |fact: &Fact| match *fact {
         Fact::MemberStopped { member } => Some(member),
@@ -101,7 +101,7 @@ fn every_put_sent_to_a_survivor_before_the_new_leader_was_known_fails_after_seve
             let [first, last] = figures.failed_sent_s.expect("some fail");
             assert!(first - STRIKE < SLEEP + 0.003, "seed {seed}: the first from {first}");
             assert!((7.0..7.02).contains(&figures.fail_after_s), "seed {seed}: after {}", figures.fail_after_s);
-            // All of them until the last: at the script's pace none in between comes through.
+            // Every put between the first and the last failure fails too.
             let span = (last - first) / (SLEEP + 0.0015);
             assert!((span + 1.0 - figures.failed as f64).abs() < 2.5, "seed {seed}: {} over {span}", figures.failed);
             assert_eq!(figures.sent, figures.ok + figures.failed + figures.in_flight, "seed {seed}");
@@ -128,7 +128,7 @@ fn sigterm_of_the_leader_costs_a_survivor_two_puts_at_most_and_no_gap_of_a_tenth
     }
 }
 
-// etcd server/embed/etcd.go, stopServers: open streams are waited for, up to the request time-out.
+// Source: etcd server/embed/etcd.go, stopServers: shutdown waits for open streams, up to the request timeout.
 #[test]
 fn an_api_servers_watches_hold_the_hand_over_of_a_leaving_leader_back_for_seven_seconds() {
     let hands_over = |api| {
@@ -142,8 +142,8 @@ fn an_api_servers_watches_hold_the_hand_over_of_a_leaving_leader_back_for_seven_
     assert!((0.0..0.1).contains(&hands_over(false)), "{}", hands_over(false));
 }
 
-// etcd raft.go, campaign: without pre-vote a candidate whose vote is ignored in lease has raised its term, and the
-// other must wait for its own time-out.
+// Source: etcd raft.go, campaign: without pre-vote, a candidate raises its term even if its vote request is ignored
+// during the leader lease, and the other member must wait for its own timeout.
 #[test]
 fn pre_vote_shortens_the_longest_outages_after_a_kill_and_so_does_sigterm() {
     let outages = |etcd: &str, signal: &str| -> Vec<f64> {
@@ -161,7 +161,7 @@ fn pre_vote_shortens_the_longest_outages_after_a_kill_and_so_does_sigterm() {
     assert!(median(gentle) < 0.1 * median(on));
 }
 
-/// Seconds from SIGKILL of the leader to the next leader, in whole runs.
+/// For each seed, the seconds from SIGKILL of the etcd leader until a new one is elected.
 fn election_gaps(members: u32, etcd: &str, network: &str, seeds: std::ops::Range<u64>) -> Vec<f64> {
     let text = format!(
         "schema = 1\ncluster.version = {{ from = \"1.20.2\", to = \"1.20.15\" }}\ncluster.etcd = {{ {etcd} }}\n\
@@ -183,8 +183,8 @@ fn election_gaps(members: u32, etcd: &str, network: &str, seeds: std::ops::Range
     seeds.map(gap).collect()
 }
 
-// Expected values: a tick-by-tick simulation of etcd's raft.go, made independently of this model; mean, median, 90 and
-// 99 in a hundred, seconds.
+// The expected mean, median, p90 and p99, in seconds, come from a tick-by-tick simulation of etcd's raft.go that is
+// independent of this model.
 #[test]
 fn election_gaps_of_whole_runs_have_the_quantiles_of_the_five_reference_rows() {
     let fixed = |version: &str, fsync: &str| {
@@ -208,7 +208,7 @@ fn election_gaps_of_whole_runs_have_the_quantiles_of_the_five_reference_rows() {
     }
 }
 
-/// The measured cluster with API writes through its load balancer; one API server stops, for good.
+/// Runs the measured cluster with API writes through its load balancer, while one API server crashes permanently.
 fn server_stops(more: &[&str]) -> (Outcome, Trace) {
     let text = format!(
         r#"
@@ -246,7 +246,7 @@ lasting = "never"
     (run.outcome, run.trace.expect("it was asked for"))
 }
 
-/// When failed writes were sent, after the strike, and how long they took; seconds.
+/// Each failed write: its send time relative to the fault and its duration, in seconds, and its error.
 fn failed(trace: &Trace) -> Vec<(f64, f64, ApiError)> {
     let failed = |fact: &Fact| match *fact {
         Fact::Probed { sent, took, result: Err(error), .. } => {
@@ -259,8 +259,8 @@ fn failed(trace: &Trace) -> Vec<(f64, f64, ApiError)> {
     all
 }
 
-// Measured: one write in three, 0.155 s apart at one every 0.0516 s, each after the three retries of a second each; from
-// the stop until two checks 2 s apart have failed.
+// Measured: every third write fails, which is every 0.155 s at one write per 0.0516 s, each after three retries of one
+// second. That lasts from the crash until two health checks, 2 s apart, have failed.
 #[test]
 fn haproxy_refuses_every_third_write_after_three_seconds_until_its_checks_have_found_a_stopped_server() {
     let (outcome, trace) = server_stops(&[]);
@@ -285,7 +285,7 @@ fn a_probe_at_its_limit_of_requests_under_way_waits_until_one_ends() {
     let (free, _) = server_stops(&[]);
     let (tied, trace) = server_stops(&["probe.writes.in_flight_max=1"]);
     let sent = |outcome: &Outcome| outcome.probes["writes"]["load-balancer"].sent;
-    // One at a time: each refused write holds all others up for its three seconds.
+    // With one request in flight at a time, each refused write blocks the probe for three seconds.
     let held = failed(&trace).len() as f64 * 3.0;
     assert!(held >= 3.0);
     let expected = sent(&free) as f64 - held / 0.0516;

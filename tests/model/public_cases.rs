@@ -1,4 +1,4 @@
-//! Each public case fits what its source saw, with few seeds.
+//! With a few seeds, the simulation of each publicly documented incident or measurement matches its source.
 
 use rollproof::fidelity::public::{Judged, PUBLIC, PublicCase};
 
@@ -85,7 +85,7 @@ fn nodes_flap_in_a_cut_only_if_the_controller_manager_outlives_it_and_the_grace_
     assert_fits("client-cut", 4);
 }
 
-/// A known difference: proxies of the model are quicker than those of the source, for a reason not found yet.
+/// A known difference: kube-proxy updates faster in the model than in the source, for an unknown reason.
 #[test]
 fn a_drain_without_a_hook_loses_requests_while_endpoints_propagate() {
     let judged = judged("drain-no-prestop", 8);

@@ -1,4 +1,4 @@
-//! Flaws, residual risks and their chances.
+//! How proofs classify harm as a flaw or a residual risk, and estimate its probability.
 
 use std::sync::atomic::AtomicBool;
 

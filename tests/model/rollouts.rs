@@ -1,6 +1,4 @@
-//! Kinds of workload and how they roll out: Deployments, StatefulSets, DaemonSets, and what drains leave of them.
-//!
-//! Sources stand at each test; T10 and T11 are the ones that the orchestrators' users measured or rely on.
+//! Rollouts and drains of Deployments, StatefulSets and DaemonSets. Each test cites its source.
 
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::Finished;
@@ -10,7 +8,7 @@ use rollproof::world::ids::PodId;
 
 use crate::common::{assert_conserved, finished, load, run};
 
-/// Three workers in three zones, clients beside them, and these apps; nobody upgrades anything.
+/// A scenario with three workers in three zones, a client node, these workloads, and no upgrade.
 fn cluster(apps: &str, overrides: &[&str]) -> Scenario {
     let head = "\
 schema = 1
@@ -64,7 +62,7 @@ kind = \"DaemonSet\"
 readiness = { period = \"2s\" }
 ";
 
-/// What happened to the pods of an app, with their names, in order.
+/// The lifecycle events of the pods whose name starts with `app`, as (time, pod name, event, pod id).
 fn story<'f>(finished: &'f Finished, app: &'f str) -> Vec<(f64, &'f str, &'static str, PodId)> {
     let trace = finished.trace.as_ref().expect("asked for");
     let told = trace.records.iter().filter_map(|record| {
@@ -94,8 +92,8 @@ fn healthy_min(finished: &Finished, app: &str) -> u64 {
     finished.outcome.pods.min_ready[app]
 }
 
-/// Source: kubernetes `pkg/controller/deployment/recreate.go`: new pods come when no old one is left, terminating ones
-/// included; between them nobody serves.
+/// Source: kubernetes `pkg/controller/deployment/recreate.go`: new pods are created only when all old ones are gone,
+/// including terminating ones, so no pod serves in between.
 #[test]
 fn recreate_makes_the_first_new_pod_when_the_last_old_one_is_gone() {
     let scenario = cluster(WEB, &["app.web.restart_at=\"1m\"", "app.web.rollout.type=\"Recreate\""]);
@@ -109,7 +107,7 @@ fn recreate_makes_the_first_new_pod_when_the_last_old_one_is_gone() {
     assert_conserved(&finished.outcome);
 }
 
-/// Source: kubernetes `rolling.go`; with a hook that outlasts the endpoints' way nothing is lost.
+/// Source: kubernetes `rolling.go`. No request is lost if the preStop hook outlasts endpoint propagation.
 #[test]
 fn a_rolling_update_of_the_same_app_loses_nothing() {
     let scenario = cluster(WEB, &["app.web.restart_at=\"1m\""]);
@@ -118,8 +116,8 @@ fn a_rolling_update_of_the_same_app_loses_nothing() {
     assert!(outcome.pods.min_ready["web"] >= 3, "maxUnavailable 25% of 4 is 1");
 }
 
-/// T11, the Deployment's part: availability stays at R - floor(25 % of R), nobody rolls back, and after
-/// `progressDeadlineSeconds` a condition says so. Source: kubernetes `rolling.go`, `progress.go`.
+/// Of R replicas, R - floor(25% of R) stay available. Nothing rolls back, and a condition reports the stall after
+/// `progressDeadlineSeconds`. Source: kubernetes `rolling.go`, `progress.go`.
 #[test]
 fn t11_a_new_version_that_never_gets_ready_stalls_with_enough_of_the_old_one() {
     for (replicas, least) in [(4_u64, 3), (3, 3), (10, 8)] {
@@ -142,7 +140,8 @@ fn the_deadline_of_a_good_rollout_is_told_by_nobody() {
     assert_eq!(run(&scenario, 1).verdict, Verdict::Holds);
 }
 
-/// Source: kubernetes `stateful_set_control.go`: from the highest ordinal, each when those above are healthy.
+/// Source: kubernetes `stateful_set_control.go`: pods are updated from the highest ordinal down, each once those above
+/// it are healthy.
 #[test]
 fn a_stateful_set_rolls_from_the_highest_identity_one_at_a_time() {
     let finished = finished(&cluster(DB, &["app.db.restart_at=\"1m\""]), 1, true);
@@ -155,14 +154,14 @@ fn a_stateful_set_rolls_from_the_highest_identity_one_at_a_time() {
     assert_eq!(healthy_min(&finished, "db"), 2);
 }
 
-/// Source: the same file: identities below the partition keep their template.
+/// Source: kubernetes `stateful_set_control.go`: ordinals below the partition keep their template.
 #[test]
 fn a_partition_holds_the_lower_identities_back() {
     let finished = finished(&cluster(DB, &["app.db.restart_at=\"1m\"", "app.db.rollout.partition=2"]), 1, true);
     assert_eq!(named(&story(&finished, "db"), "deleting"), ["db-2"]);
 }
 
-/// Source: the same file; Kubernetes documentation, "Forced rollback".
+/// Source: kubernetes `stateful_set_control.go`; Kubernetes documentation, "Forced rollback".
 #[test]
 fn a_stateful_set_whose_new_pod_never_gets_ready_stops_at_that_one() {
     let bad = ["app.db.restart_at=\"1m\"", "app.db.rollout.image=\"never-ready\""];
@@ -171,7 +170,7 @@ fn a_stateful_set_whose_new_pod_never_gets_ready_stops_at_that_one() {
     assert_eq!(healthy_min(&finished, "db"), 2);
 }
 
-/// Source: kubernetes `update.go` of the DaemonSet controller: OnDelete leaves deletion to others.
+/// Source: kubernetes `update.go` of the DaemonSet controller: with OnDelete, the controller deletes no pods.
 #[test]
 fn on_delete_replaces_nothing_by_itself() {
     for apps in [DB, AGENT] {
@@ -183,8 +182,8 @@ fn on_delete_replaces_nothing_by_itself() {
     }
 }
 
-/// Source: `stateful_set_control.go`; Kubernetes documentation, "Force Delete StatefulSet Pods": the pod of a lost node
-/// is terminating until its object goes, and nothing replaces it.
+/// Source: `stateful_set_control.go`; Kubernetes documentation, "Force Delete StatefulSet Pods": a pod on a lost node
+/// stays Terminating, and is not replaced until its object is deleted.
 #[test]
 fn an_identity_on_a_lost_node_is_not_replaced_while_its_object_is_there() {
     let fault = "[[fault]]\nkind = \"node-power-off\"\ntarget = \"workers-1\"\nat = \"1m\"\nlasting = \"never\"\n";
@@ -197,7 +196,7 @@ fn an_identity_on_a_lost_node_is_not_replaced_while_its_object_is_there() {
     assert!(finished.outcome.reasons.iter().all(|reason| reason.law != "identity"));
 }
 
-/// Source: `daemonset_util.go`: it tolerates the cordon; kubectl `pkg/drain/filters.go`: a drain leaves it alone.
+/// Source: `daemonset_util.go`: DaemonSet pods tolerate the cordon; kubectl `pkg/drain/filters.go`: a drain skips them.
 #[test]
 fn a_daemon_sets_pod_stays_through_a_drain_of_its_node() {
     let drain =
@@ -220,7 +219,7 @@ fn kubectl_refuses_a_node_with_a_daemon_sets_pod_unless_told_to_ignore_it() {
     assert_eq!(outcome.pods.moves, 0, "nothing was evicted");
 }
 
-/// Source: `daemon_controller.go`: a node gets its pod as it registers, before others may run there.
+/// Source: `daemon_controller.go`: a node gets its DaemonSet pod when it registers, before it is Ready.
 #[test]
 fn a_daemon_sets_pods_die_with_their_nodes_and_new_nodes_get_their_own() {
     let roll = [
@@ -257,7 +256,8 @@ fn a_daemon_set_rolls_node_by_node_or_with_a_surge_without_a_gap() {
     assert_eq!(named(&story(&beside, "agent"), "gone").len(), 3);
 }
 
-/// Source: the same: a dead node's pod counts as unavailable, and with maxUnavailable 1 nothing else may go.
+/// Source: kubernetes `update.go` rollingUpdate: a dead node's pod counts as unavailable, so maxUnavailable 1 allows no
+/// other deletion.
 #[test]
 fn one_dead_node_halts_a_daemon_sets_rollout() {
     let fault = "[[fault]]\nkind = \"node-power-off\"\ntarget = \"workers-1\"\nat = \"30s\"\nlasting = \"never\"\n";
@@ -267,7 +267,7 @@ fn one_dead_node_halts_a_daemon_sets_rollout() {
     assert_eq!(named(&story, "created").len(), 0);
 }
 
-/// T10, on the drains that were measured on GKE. Source: the table of one author's single runs; see
+/// Drains that were measured on GKE. Source: one author's table of single runs; see
 /// `scenarios/public/drain-table.toml`.
 #[test]
 fn t10_the_measured_table_of_drains_comes_out() {
@@ -290,8 +290,8 @@ fn t10_the_measured_table_of_drains_comes_out() {
     assert!(lost > 0, "two replicas without a hook lose some");
 }
 
-/// Source: kubernetes `default_preemption.go`: victims are deleted with their grace, the lowest priority first, and the
-/// pod waits until their room is free.
+/// Source: kubernetes `default_preemption.go`: victims are deleted gracefully, lowest priority first, and the preemptor
+/// waits until their resources are free.
 #[test]
 fn a_pod_of_higher_priority_pushes_one_of_the_lowest_out_and_takes_its_room() {
     let apps = "\
@@ -325,7 +325,7 @@ readiness = { period = \"2s\" }
     assert_eq!(healthy_min(&finished, "pay"), 1);
 }
 
-/// Source: kubernetes PodPriority: pods of equal or higher priority stay.
+/// Source: kubernetes PodPriority: pods of equal or higher priority are not preempted.
 #[test]
 fn nobody_is_preempted_by_a_pod_of_his_own_priority() {
     let apps = "\
@@ -344,7 +344,7 @@ rollout = { max_surge = 1, max_unavailable = 0 }
     assert_eq!(laws, ["rollout-progress"], "the surge pod finds no room");
 }
 
-/// Source: kubectl `rollout_status.go`: a stage of a plan gives an add-on a new template and waits for it.
+/// A `rollout` stage updates an add-on's pod template and waits for the rollout. Source: kubectl `rollout_status.go`.
 #[test]
 fn a_plan_rolls_its_add_ons_one_after_another_and_stops_at_one_that_never_gets_ready() {
     let apps = "\
@@ -379,8 +379,8 @@ volume = { attach = \"10s\", detach = \"5s\" }
 pdb = { max_unavailable = 1 }
 ";
 
-/// Source: kubernetes volumebinding: a volume of a zone binds its pod to that zone; the message of a drain that waits
-/// says so.
+/// Source: kubernetes volumebinding: a zonal volume confines its pod to that zone. The stalled drain's message must say
+/// so.
 #[test]
 fn a_pod_whose_volume_is_in_a_zone_without_a_free_node_stays_pending_and_the_blocker_says_why() {
     let drain = "strategy={ name = \"kubectl-drain\", nodes = \"workers-3,workers-2\", start = \"1m\" }";
@@ -391,7 +391,8 @@ fn a_pod_whose_volume_is_in_a_zone_without_a_free_node_stays_pending_and_the_blo
     assert!(why.contains("PodDisruptionBudget db blocks eviction of pod db-"), "{why}");
 }
 
-/// Source: `reconciler.go`: detach once unmounted, attach, then the pod starts.
+/// Source: `reconciler.go`: the volume is detached once it is unmounted, then attached to the new node, and then the
+/// pod starts.
 #[test]
 fn a_rolled_identity_waits_for_its_disk_to_follow_only_when_it_moves_to_another_node() {
     let stays = finished(&cluster(DISKS, &["app.db.restart_at=\"1m\""]), 1, true);
@@ -429,7 +430,8 @@ fn a_disk_that_its_lost_node_never_unmounted_is_taken_by_force_after_six_minutes
     assert!((360.0..420.0).contains(&waited), "{waited}");
 }
 
-/// Source: Kubernetes documentation, "Multi-Attach error": a surge on another node waits for a disk that the old pod has.
+/// Source: Kubernetes documentation, "Multi-Attach error": a surge pod on another node waits for the volume that the
+/// old pod holds.
 #[test]
 fn a_deployment_with_one_disk_deadlocks_when_it_surges_onto_another_node_and_recreate_does_not() {
     let apps = "\
@@ -447,7 +449,8 @@ restart_at = \"1m\"
     assert_eq!(moves.verdict, Verdict::Holds, "{:?}", moves.reasons);
 }
 
-/// Source: `pkg/kubelet/kuberuntime`, kube-proxy's rules live in the kernel; kubernetes PR 75360 for 1.14 and before.
+/// Source: `pkg/kubelet/kuberuntime`; kube-proxy's rules persist in the kernel; kubernetes PR 75360 for 1.14 and
+/// earlier.
 #[test]
 fn kube_proxys_rules_outlive_the_rollout_of_its_daemon_set() {
     let proxy = "\

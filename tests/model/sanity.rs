@@ -1,6 +1,6 @@
-//! What is known of real clusters, asked of whole runs: one mechanism a test, with the fault that shows it.
+//! Checks whole runs against known behaviour of real clusters. Each test injects a fault that exposes one mechanism.
 //!
-//! The plan of these scenarios starts long after the run has ended, unless the test is about the plan.
+//! The upgrade is scheduled after the end of the run, unless the test is about the upgrade.
 
 use rollproof::base::Span;
 use rollproof::observe::trace::{Record, Trace};
@@ -12,14 +12,15 @@ use rollproof::world::store::{ApiError, Component, Endpoint, NodeReady};
 
 use crate::common::{assert_conserved, finished};
 
-/// The moment at which the first fault of these scenarios strikes, seconds.
+/// When the first fault of these scenarios is injected, in seconds.
 const STRIKE: f64 = 60.0;
-/// Requests a second of the app's clients.
+/// The request rate of the workload's clients, per second.
 const RPS: f64 = 100.0;
-/// Pods of the app, one on each worker.
+/// The workload's pod count: one on each worker.
 const PODS: f64 = 4.0;
 
-/// A cluster of this version, four workers with a pod each, and two nodes of clients; nothing is upgraded in time.
+/// The TOML of a cluster on Kubernetes 1.`minor` with four workers, one pod on each, and two client nodes. The run ends
+/// before the upgrade starts.
 fn cluster(minor: u32, more: &str) -> String {
     format!(
         r#"
@@ -72,7 +73,7 @@ fn read(text: &str, overrides: &[&str], strategy: Option<&str>) -> Scenario {
     }
 }
 
-/// A run with its history.
+/// A run's outcome and trace.
 struct Story {
     outcome: Outcome,
     trace: Trace,
@@ -85,18 +86,18 @@ impl Story {
         Story { outcome: finished.outcome, trace: finished.trace.expect("it was asked for") }
     }
 
-    /// When the facts happened that `wanted` picks out, in seconds after the first fault.
+    /// The times of the trace events that match `wanted`, in seconds after the first fault.
     fn times<'a>(&'a self, wanted: impl Fn(&Fact) -> bool + 'a) -> impl Iterator<Item = f64> + 'a {
         let of_interest = move |record: &&Record| wanted(&record.fact);
         self.trace.records.iter().filter(of_interest).map(|record| record.at.secs_f64() - STRIKE)
     }
 
-    /// The first of them at or after the first fault.
+    /// The time of the first matching trace event at or after the first fault, relative to that fault.
     fn first(&self, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
         self.times(wanted).find(|at| *at >= 0.0)
     }
 
-    /// The pod of `web` whose deletion was asked for first.
+    /// The first `web` pod whose deletion was requested.
     fn deleted(&self) -> rollproof::world::ids::PodId {
         let asked = |record: &Record| match record.fact {
             Fact::PodDeleting { pod } if self.trace.names.pods[pod].starts_with("web-") => Some(pod),
@@ -105,7 +106,8 @@ impl Story {
         self.trace.records.iter().find_map(asked).expect("a pod was deleted")
     }
 
-    /// When the rules of the last of the clients' nodes followed the slices that a pod had left, for the first time.
+    /// When kube-proxy on the last client node updated its rules after the pod left the EndpointSlices, in seconds
+    /// after the first fault.
     fn all_follow(&self, pod: rollproof::world::ids::PodId) -> f64 {
         let left = |fact: &Fact| matches!(fact, Fact::EndpointSet { pod: of, endpoint } if *of == pod && *endpoint != Endpoint::Ready);
         let left = self.first(left).expect("it left the slices");
@@ -118,7 +120,7 @@ impl Story {
         nodes.map(|(index, _)| follows(index)).fold(0.0, f64::max)
     }
 
-    /// Requests that were told lost up to a moment after the first fault, by one mechanism.
+    /// The requests lost for one cause up to `end` seconds after the first fault.
     fn lost_until(&self, end: f64, of: Loss) -> u64 {
         let count = |record: &Record| match record.fact {
             Fact::RequestsLost { loss, count, .. } if loss == of && record.at.secs_f64() - STRIKE <= end => count,
@@ -127,7 +129,7 @@ impl Story {
         self.trace.records.iter().map(count).sum()
     }
 
-    /// Nodes of a pool that were Unknown: their labels, from when, and until when.
+    /// The periods in which a pool's nodes had the Ready condition Unknown, as (node name, start, end).
     fn unknown(&self, pool: &str) -> Vec<(String, f64, f64)> {
         let mut found: Vec<(String, f64, f64)> = Vec::new();
         for record in &self.trace.records {
@@ -155,8 +157,8 @@ fn assert_within(all: &[f64], least: f64, most: f64) {
     assert!(low >= least && high <= most, "from {low} to {high}, not within {least} and {most}: {all:?}");
 }
 
-/// Source: etcd `embed/config.go` (tick 100 ms, election 1000 ms), `raft/raft.go` (timeouts of 10 to 19 ticks); a
-/// simulation of these rules for three members with PreVote gives 1.24 s on average and 1.82 s at 99 %.
+/// Source: etcd `embed/config.go` (tick 100 ms, election 1000 ms), `raft/raft.go` (timeouts of 10 to 19 ticks). A
+/// simulation of these rules for three members with PreVote gives a mean of 1.24 s and a p99 of 1.82 s.
 #[test]
 fn a_killed_etcd_leader_blocks_writes_for_an_election() {
     let kill = fault("etcd-member-stop", "etcd-leader", "60s", "lasting = \"never\"");
@@ -176,8 +178,8 @@ fn a_killed_etcd_leader_blocks_writes_for_an_election() {
     assert!((1.1..1.4).contains(&mean(&gaps)), "{}", mean(&gaps));
 }
 
-/// Source: etcd `server/config` ReqTimeout (5 s and two election timeouts): a proposal that a leader takes to its
-/// grave is waited for by the member that accepted it.
+/// Source: etcd `server/config` ReqTimeout (5 s plus two election timeouts): the member that accepted a proposal waits
+/// this long if the proposal is lost with the leader.
 #[test]
 fn a_write_under_way_when_the_etcd_leader_is_killed_hangs_for_seven_seconds() {
     let faults = [
@@ -190,12 +192,12 @@ fn a_write_under_way_when_the_etcd_leader_is_killed_hangs_for_seven_seconds() {
         let story = Story::of(&scenario, seed);
         hung.extend(story.times(|fact| matches!(fact, Fact::ApiFailed { error: ApiError::Unavailable })));
     }
-    // None is given up early, and none was sent later than the election lasted.
+    // No write times out early, and none that was sent after the election hangs.
     assert_within(&hung, 6.97, 9.2);
     assert!(hung.iter().filter(|at| **at < 7.2).count() >= 5, "{hung:?}");
 }
 
-/// Source: etcd `server/embed/etcd.go` Close: client streams get up to 7 s, and only then the leader hands over.
+/// Source: etcd `server/embed/etcd.go` Close: client streams get up to 7 s, and only then is leadership transferred.
 #[test]
 fn an_etcd_leader_that_is_asked_to_stop_hands_over_and_serves_nobody_meanwhile() {
     let stop = fault("etcd-member-stop", "etcd-leader", "60s", "signal = \"term\"\nlasting = \"9s\"");
@@ -214,8 +216,8 @@ fn an_etcd_leader_that_is_asked_to_stop_hands_over_and_serves_nobody_meanwhile()
     }
 }
 
-/// Source: client-go `tools/leaderelection` with component-base `config/v1alpha1/defaults.go` (lease 15 s, polls of 2 s
-/// and up to 1.2 times 2 s more): simulated 13 to 23.8 s, 16.5 s on average with two standbys.
+/// Source: client-go `tools/leaderelection` with component-base `config/v1alpha1/defaults.go` (15 s lease, 2 s retry
+/// period with up to 120% jitter). Simulating these rules with two standbys gives 13 to 23.8 s, with a mean of 16.5 s.
 #[test]
 fn a_killed_controller_manager_freezes_endpoints_and_replacements_until_another_leads() {
     let faults = [
@@ -235,7 +237,8 @@ fn a_killed_controller_manager_freezes_endpoints_and_replacements_until_another_
         assert!(left > leads && created > leads, "seed {seed}: caches are filled first");
         assert_within(&[left - leads, created - leads], 0.0, 10.0);
         frozen.push(leads);
-        // Its process exits at once: refused while its sandbox stands, silent from then on.
+        // The pod's process exits immediately. Connections are refused while its sandbox exists, and black-holed
+        // afterwards.
         let (refused, silent) = (Loss::Refused, Loss::BlackHole);
         refusals += story.lost_until(left, refused);
         let lost = (story.lost_until(left + 0.5, refused) + story.lost_until(left + 0.5, silent)) as f64;
@@ -247,8 +250,8 @@ fn a_killed_controller_manager_freezes_endpoints_and_replacements_until_another_
     assert!((15.5..17.5).contains(&mean(&frozen)), "{}", mean(&frozen));
 }
 
-/// From the exit of a deleted pod until no node sends new connections to it, with other pods deleted meanwhile or not;
-/// deletions fall on all parts of a second.
+/// For each seed, the seconds from a deleted pod's exit until no node routes new connections to it. With `churn`, other
+/// pods are deleted at the same time. The deletion time varies within one second.
 fn loss_windows(minor: u32, churn: bool) -> Vec<f64> {
     let mut noise = "[app.noise]\nreplicas = 8\ncpu = 10\nmemory = 10\n".to_owned();
     for ordinal in (0..8).filter(|_| churn) {
@@ -275,12 +278,13 @@ fn a_deleted_pod_without_pre_stop_loses_a_tenth_of_a_second_and_up_to_a_second_w
     assert_within(&churned, 0.02, 1.5);
     assert!((0.4..0.9).contains(&mean(&churned)), "{}", mean(&churned));
     assert!(churned.iter().any(|window| *window > 0.9), "{churned:?}");
-    // Before 1.20 nothing held a sync back.
+    // Before 1.20, kube-proxy had no minimum sync period.
     assert!(mean(&loss_windows(19, true)) < 0.3);
 }
 
-/// Source: kubernetes `pkg/controller/nodelifecycle` (grace 40 s, 50 s since PR 126287 in 1.32, looked at every 5 s) and
-/// kubelet leases of 10 s: grace less up to 10 s and 5 s more, then the slices and the nodes' rules.
+/// Source: kubernetes `pkg/controller/nodelifecycle` (grace period 40 s, or 50 s since PR 126287 in 1.32, checked every
+/// 5 s) and kubelet lease renewals every 10 s. Detection takes the grace period, minus up to 10 s and plus up to 5 s;
+/// EndpointSlices and kube-proxy rules follow.
 #[test]
 fn a_node_without_power_silences_its_share_of_connections_until_its_grace_is_over() {
     let off = fault("node-power-off", "workers-1", "60s", "lasting = \"never\"");
@@ -298,7 +302,8 @@ fn a_node_without_power_silences_its_share_of_connections_until_its_grace_is_ove
             let share = story.lost_until(window + 0.01, Loss::BlackHole) as f64 / (window * RPS);
             assert!((0.9..1.3).contains(&(share * PODS)), "1.{minor}, seed {seed}: a share of {share}");
             assert_eq!(story.outcome.requests.by_cause.len(), 1, "all of them time out");
-            // Reused ports meet entries of attempts without an answer for two minutes more (nf_conntrack_tcp_timeout_syn_sent).
+            // For two more minutes, reused source ports hit the conntrack entries of unanswered SYNs
+            // (nf_conntrack_tcp_timeout_syn_sent).
             let last = story.times(|fact| matches!(fact, Fact::RequestsLost { .. })).last().expect("lost");
             assert!(last < window + 120.5, "1.{minor}, seed {seed}: the last is lost at {last}");
             windows.push(window);
@@ -307,8 +312,8 @@ fn a_node_without_power_silences_its_share_of_connections_until_its_grace_is_ove
     }
 }
 
-/// Source: kops `nodeup` and EC2 start times (a master's replacement takes minutes); the only etcd member and the only
-/// API server go with it.
+/// Source: kops `nodeup` and EC2 start times: replacing a control-plane node takes minutes. With one node, etcd and the
+/// API server are down for that time.
 #[test]
 fn a_single_control_plane_node_is_gone_for_minutes_when_it_is_replaced() {
     let overrides = ["cluster.control_plane.replicas=1", "strategy.start=\"1m\"", "limits.horizon=\"2h\""];
@@ -322,8 +327,8 @@ fn a_single_control_plane_node_is_gone_for_minutes_when_it_is_replaced() {
     }
 }
 
-/// Source: kubernetes `pkg/registry/core/pod/storage/eviction.go` (429 while the budget allows none); kops 1.15
-/// `pkg/instancegroups` (no deadline) and kops now (`--drain-timeout` 15 min).
+/// Source: kubernetes `pkg/registry/core/pod/storage/eviction.go` (429 while the PDB allows no disruption); kops 1.15
+/// `pkg/instancegroups` (no deadline) and current kops (`--drain-timeout` 15 min).
 #[test]
 fn a_budget_of_its_only_replica_never_lets_the_drain_end() {
     let overrides =
@@ -344,10 +349,11 @@ fn a_budget_of_its_only_replica_never_lets_the_drain_end() {
     }
 }
 
-/// Many nodes of clients, so that some proxies are connected to the master that fails.
+/// Overrides for enough client nodes that some kube-proxy is connected to the failing control-plane node.
 const MANY: [&str; 2] = ["node_pool.clients.count=9", "limits.horizon=\"30m\""];
 
-/// For each seed when the last proxy followed the deletion of a pod a minute after a master failed.
+/// For each seed, when the last kube-proxy removed a pod that was deleted one minute after the control-plane fault
+/// `master`.
 fn last_proxy(minor: u32, master: &str) -> Vec<f64> {
     let delete = fault("pod-delete", "web-0", "2m", "");
     let scenario = read(&cluster(minor, &(master.to_owned() + &delete)), &MANY, None);
@@ -359,8 +365,8 @@ fn last_proxy(minor: u32, master: &str) -> Vec<f64> {
         .collect()
 }
 
-/// Source: apimachinery `pkg/util/net/http.go` (HTTP/2 pings after 30 s, 15 s for the answer, since 1.20, kubernetes
-/// PR 95981); before, Linux gives a peer up after `tcp_retries2` = 15 retransmissions, 924.6 s.
+/// Source: apimachinery `pkg/util/net/http.go` (since 1.20, kubernetes PR 95981: an HTTP/2 ping after 30 s, with a 15 s
+/// timeout). Before that, Linux closes the connection after `tcp_retries2` = 15 retransmissions, or 924.6 s.
 #[test]
 fn proxies_of_a_silent_master_go_stale_for_a_quarter_of_an_hour_before_1_20_and_for_a_minute_since() {
     let silent = fault("node-power-off", "master-1", "60s", "lasting = \"never\"");
@@ -369,13 +375,13 @@ fn proxies_of_a_silent_master_go_stale_for_a_quarter_of_an_hour_before_1_20_and_
     assert!(stale.len() >= 7, "of nine proxies one at least is connected to one of three masters: {old:?}");
     assert_within(&stale, 924.6, 930.0);
     assert!(lucky.iter().all(|at| *at < 62.0), "{old:?}");
-    // Pings find it 45 s after its end, before the pod is deleted at 60 s.
+    // HTTP/2 pings detect the dead API server after 45 s, before the pod is deleted at 60 s.
     let new = last_proxy(20, &silent);
     assert_within(&new, 45.0, 62.0);
 }
 
-/// Source: kubernetes `staging/src/k8s.io/apiserver`: the kernel closes the connections of a process that ends, and
-/// client-go `tools/cache/reflector.go` dials again at once.
+/// Source: kubernetes `staging/src/k8s.io/apiserver`: the kernel closes the connections of a process that exits, and
+/// client-go `tools/cache/reflector.go` reconnects immediately.
 #[test]
 fn clients_of_an_api_server_that_closes_its_connections_are_elsewhere_within_seconds() {
     let crash = fault("api-server-crash", "master-1", "60s", "lasting = \"never\"");
@@ -386,14 +392,15 @@ fn clients_of_an_api_server_that_closes_its_connections_are_elsewhere_within_sec
             let story = Story::of(&scenario, seed);
             let follow = story.all_follow(story.deleted());
             assert!((15.0..25.0).contains(&follow), "1.{minor}, seed {seed}: {follow}");
-            // A master's own kubelet has no other server than that beside it.
+            // Control-plane nodes are not checked, because their kubelets use only the local API server.
             let unknown = [story.unknown("workers-"), story.unknown("clients-")].concat();
             assert!(unknown.is_empty(), "1.{minor}, seed {seed}: {unknown:?}");
         }
     }
 }
 
-/// Nodes of the workers that went Unknown after a master has lost its power: how many, and how long at most.
+/// How many workers became Unknown, over ten seeds, after a control-plane node lost power, and when the last one
+/// recovered.
 fn unknown_workers(minor: u32) -> (usize, f64) {
     let silent = fault("node-power-off", "master-1", "60s", "lasting = \"never\"");
     let overrides = ["node_pool.workers.count=20", "limits.horizon=\"10m\""];
@@ -402,14 +409,15 @@ fn unknown_workers(minor: u32) -> (usize, f64) {
     (all.len(), all.iter().map(|(_, _, until)| *until).fold(0.0, f64::max))
 }
 
-/// Source: kubernetes PR 63492 (1.11: a kubelet whose heartbeat failed twice closes its connections, after 20 to 30 s),
-/// PR 108107 (1.24: it leaves that to pings, 45 s), PR 126287 (1.32: the grace of 40 s became 50 s, which is longer).
+/// Source: kubernetes PR 63492 (1.11: a kubelet closes its connections after two failed heartbeats, 20 to 30 s), PR
+/// 108107 (1.24: it relies on HTTP/2 pings instead, 45 s), PR 126287 (1.32: the node monitor grace period grew from 40
+/// s to 50 s, longer than the pings take).
 #[test]
 fn kubelets_of_a_silent_master_come_back_in_time_unless_their_version_waits_for_pings_longer_than_the_grace() {
     let (old, old_until) = unknown_workers(14);
     let (pings, pings_until) = unknown_workers(25);
     let (grace, grace_until) = unknown_workers(32);
-    // Of 200 workers about 67 were connected to it.
+    // About a third of the 200 workers (20 on each of ten seeds) were connected to the failed node.
     assert!((40..100).contains(&pings), "{pings} nodes Unknown with pings alone");
     assert!(old * 2 < pings, "{old} nodes Unknown whose heartbeats close connections, {pings} with pings");
     assert!(grace * 4 < pings * 3, "{grace} nodes Unknown with a grace of 50 s, {pings} with 40 s");
@@ -418,7 +426,7 @@ fn kubelets_of_a_silent_master_come_back_in_time_unless_their_version_waits_for_
     }
 }
 
-/// The other side of the same: with the master's process back, or its power, nothing is left of the outage.
+/// Once a powered-off worker is back, it becomes Ready again, and no other worker is affected.
 #[test]
 fn what_is_repaired_leaves_all_nodes_ready() {
     let off = fault("node-power-off", "workers-2", "60s", "lasting = \"2m\"");

@@ -1,11 +1,12 @@
-//! Many Services that change at once: their endpoints are written at the controller's rate, 20 a second.
+//! When many Services change at once, the controller's rate limit of 20 writes per second delays their endpoint
+//! updates.
 
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::Verdict;
 
 use crate::common::run;
 
-/// 120 Services whose nodes are all drained together: a round of writes takes 6 s.
+/// 120 Services whose nodes are all drained together, so updating every Service once takes 6 s.
 fn services(pre_stop: &str) -> Scenario {
     let app = |number| {
         format!(
@@ -23,7 +24,8 @@ fn services(pre_stop: &str) -> Scenario {
     scenario::parse("services.toml", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-/// A Service waits for a worker, who writes what was heard by then. A write that waited in its place would need a second round.
+/// A queued Service is written with its latest state when a worker takes it. Queueing the writes themselves would take
+/// a second round.
 #[test]
 fn a_pre_stop_must_outlast_one_round_of_all_services_and_not_two() {
     for seed in 1..=2 {

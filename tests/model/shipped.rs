@@ -1,4 +1,4 @@
-//! Every shipped scenario shows what its opening comment says, over several seeds.
+//! Every shipped scenario behaves as its opening comment says, over several seeds.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::common::{assert_conserved, load, path, run};
 /// Seeds that each scenario runs with.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=10;
 
-/// All outcomes of a shipped scenario with overrides; requests are accounted for in each.
+/// Runs a shipped scenario with overrides on all seeds, and checks the request accounting of each run.
 fn outcomes(name: &str, overrides: &[&str]) -> Vec<Outcome> {
     let scenario = load(name, overrides);
     let outcome = |seed| {
@@ -21,12 +21,12 @@ fn outcomes(name: &str, overrides: &[&str]) -> Vec<Outcome> {
     SEEDS.map(outcome).collect()
 }
 
-/// The laws that an outcome broke.
+/// The invariants that a run violated.
 fn broken(outcome: &Outcome) -> BTreeSet<&str> {
     outcome.reasons.iter().map(|reason| reason.law.as_str()).collect()
 }
 
-/// All ways in which requests were lost, over all outcomes.
+/// All causes of request loss in these runs.
 fn causes(outcomes: &[Outcome]) -> BTreeSet<&str> {
     outcomes.iter().flat_map(|outcome| outcome.requests.by_cause.keys().map(String::as_str)).collect()
 }
@@ -52,7 +52,7 @@ fn each_shipped_scenario_is_tested_here() {
     }
 }
 
-/// All shipped scenarios below a folder, as `load` names them.
+/// Collects the names of the scenarios under a folder, in the form that `load` takes.
 fn all_below(folder: &std::path::Path, prefix: &str, names: &mut BTreeSet<String>) {
     for entry in std::fs::read_dir(folder).expect("it is there") {
         let entry = entry.expect("it can be read").path();
@@ -66,7 +66,7 @@ fn all_below(folder: &std::path::Path, prefix: &str, names: &mut BTreeSet<String
     }
 }
 
-/// "pdb web allows 0; pod web-3 Pending: no zone-c node": whoever reads it knows where to look.
+/// The blocker must point the reader to a specific object, such as a PodDisruptionBudget, pod or node.
 #[test]
 fn an_upgrade_that_does_not_complete_names_what_it_waits_for() {
     let mut names = BTreeSet::new();
@@ -113,7 +113,7 @@ fn the_book_loses_nothing_and_keeps_two_members() {
     }
 }
 
-/// A classic ELB tries another instance: only what is under way through a node dies with it.
+/// A Classic ELB retries on another instance, so only the requests in flight through a terminated node are lost.
 #[test]
 fn clients_behind_a_classic_elb_lose_next_to_nothing() {
     let found = outcomes("book-ch18-external", &[]);
@@ -146,7 +146,7 @@ fn a_delay_that_outlasts_node_sync_and_deregistration_saves_new_connections_from
         for outcome in &found {
             let new = &outcome.requests.by_client["web/new"];
             assert_eq!((new.lost, new.exposed_s), (0, 0.0), "{delay}, seed {}", outcome.seed);
-            // A kept-alive connection through a node ends with the node, unannounced: each dies with one request.
+            // A keep-alive connection through a terminated node ends without notice, and each loses one request.
             let kept = &outcome.requests.by_client["web/kept"];
             assert!(kept.lost <= 20, "{delay}, seed {}: {}", outcome.seed, kept.lost);
         }
@@ -165,7 +165,7 @@ fn the_chapters_own_deployment_cuts_connections_at_sigkill() {
         let longest = drains.filter_map(|step| Some(step.end_s? - step.start_s)).fold(0.0, f64::max);
         assert!(longest >= 30.0, "the whole grace, seed {}: {longest}", outcome.seed);
     }
-    // Where all four had gathered on one node, its drain leaves the Service empty until the next are Ready.
+    // If all four pods are on one node, its drain leaves the Service without endpoints until replacements are Ready.
     let causes = causes(&found);
     assert!(causes.contains("reset") && causes.is_subset(&BTreeSet::from(["reset", "no-endpoint"])), "{causes:?}");
 }
@@ -187,7 +187,7 @@ fn five_masters_keep_one_to_spare_and_lose_nothing() {
     }
 }
 
-/// One in 100,000 loses its quorum; tests/command/rare.rs checks how that is counted.
+/// Only about one run in 100,000 loses quorum. `tests/command/rare.rs` tests how that is estimated.
 #[test]
 fn members_that_crash_now_and_then_cost_nothing_in_any_usual_run() {
     for outcome in outcomes("rare-quorum", &[]) {
@@ -256,7 +256,8 @@ fn an_ingress_tier_needs_a_hook_of_its_own() {
     assert_completed(&abrupt);
     assert!(abrupt.iter().all(|outcome| outcome.requests.lost > 0));
     assert!(causes(&abrupt).contains("refused"));
-    // The other way round, its watch is the lag and its further tries the rescue.
+    // If the backend exits abruptly instead, the ingress retries refused connections, but its stale endpoints still
+    // black-hole requests.
     let behind = outcomes("ingress-drained", &["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""]);
     assert!(!causes(&behind).contains("refused"), "{:?}", causes(&behind));
     assert!(causes(&behind).contains("black-hole"), "{:?}", causes(&behind));
@@ -285,7 +286,7 @@ fn a_webhook_that_is_asked_about_leases_loses_all_nodes_while_its_only_pod_is_aw
         assert_completed(&outcomes);
         assert!(outcomes.iter().all(|outcome| outcome.requests.lost == 0), "{:?}", causes(&outcomes));
     }
-    // Nobody can write that a node is lost; nor that the new one is Ready.
+    // If node status updates are rejected too, no node can be marked as lost, and the new node cannot become Ready.
     for outcome in outcomes("webhook-leases", &["webhook[0].rules=[\"UPDATE leases\", \"UPDATE nodes/status\"]"]) {
         assert_eq!(
             (outcome.upgrade.result, outcome.requests.lost),
@@ -317,7 +318,7 @@ fn an_analysis_bounds_what_a_bad_version_costs() {
     }
 }
 
-/// Sources in the scenario: GKE waits for its surge node, EKS fails with NodeCreationFailure.
+/// GKE waits for its surge node, and EKS fails with NodeCreationFailure. The scenario file cites the sources.
 #[test]
 fn a_surge_without_quota_waits_or_fails_by_tool_and_drains_nothing() {
     for (strategy, ended) in [("gke-surge", UpgradeResult::Stalled), ("eks-managed", UpgradeResult::Failed)] {

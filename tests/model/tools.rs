@@ -1,11 +1,11 @@
-//! What upgrade tools do today, each claim with the line of the tool's own source or documentation that it was read in.
+//! The behaviour of current upgrade tools. Each test cites the tool's source code or documentation.
 
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{Outcome, Step, UpgradeResult, Verdict};
 
 use crate::common::run;
 
-/// Three masters, two nodes for clients, an app that loses nothing to a drain, and a strategy.
+/// Three control-plane nodes, two client nodes, and a workload that loses no requests in a drain.
 const CLUSTER: &str = r#"
 schema = 1
 name = "tools"
@@ -31,7 +31,7 @@ connections = "new"
 rps = 20
 "#;
 
-/// One replica, which its budget lets nobody evict.
+/// A single replica whose PodDisruptionBudget blocks its eviction.
 const KEPT: &str = r#"
 [app.kept]
 replicas = 1
@@ -51,7 +51,7 @@ fn scenario(parts: &[&str], overrides: &[&str]) -> Scenario {
     scenario::parse("tools.toml", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-/// Workers of one pool under this strategy.
+/// Runs this strategy on one pool of `workers` nodes. `more` is further TOML.
 fn under(strategy: &str, workers: u32, more: &str, overrides: &[&str]) -> Outcome {
     let strategy = format!("[strategy]\nname = \"{strategy}\"\n");
     run(&scenario(&[&pool("workers", workers), more, &strategy], overrides), 1)
@@ -70,7 +70,7 @@ fn begins(outcome: &Outcome, unit: &str, phase: &str) -> f64 {
     step.unwrap_or_else(|| panic!("{unit} has no {phase}: {:?}", outcome.upgrade)).start_s
 }
 
-/// How many units are in this phase at a time, at most.
+/// The largest number of nodes or node groups that were in this phase at the same time.
 fn together(outcome: &Outcome, phase: &str) -> usize {
     let end = |step: &Step| step.end_s.unwrap_or(f64::MAX);
     let at = |moment: f64| steps(outcome, phase).filter(|step| step.start_s <= moment && moment < end(step)).count();
@@ -85,7 +85,7 @@ at = "30s"
 lasting = "1h"
 "#;
 
-/// Source: siderolabs/talos `internal/app/lifecycle/lifecycle.go`, `Upgrade`, asks nobody; the check of etcd stands in
+/// Source: siderolabs/talos `internal/app/lifecycle/lifecycle.go`, `Upgrade`, does not check etcd. The check is in
 /// `internal/app/machined/internal/server/v1alpha1/v1alpha1_server.go`, `Upgrade`, the call that was used up to 1.12.
 #[test]
 fn talosctl_reboots_a_master_though_another_member_of_etcd_is_down_and_up_to_1_12_it_refused() {
@@ -120,7 +120,7 @@ fn gardener_replaces_nodes_of_all_pools_at_once_and_none_for_a_patch_version() {
     assert_eq!(steps(&patch, "draining").count(), 0);
 }
 
-/// Source: rancher/system-upgrade-controller `pkg/upgrade/handle_upgrade.go`: the window is looked at only while
+/// Source: rancher/system-upgrade-controller `pkg/upgrade/handle_upgrade.go`: the window is checked only while
 /// `Status.Applying` is empty.
 #[test]
 fn a_plan_of_the_system_upgrade_controller_runs_on_when_its_window_closes() {
@@ -148,11 +148,11 @@ fn aks_cordons_all_blue_nodes_before_the_first_green_one_is_there() {
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
 }
 
-/// Source: AKS documentation, upgrade-aks-node-pools-rolling, "Customize node surge": a surge of one from 1.35 on;
-/// Azure/AKS issue 4818: before, the operation fails at once.
+/// Source: AKS documentation, upgrade-aks-node-pools-rolling, "Customize node surge": from 1.35, AKS falls back to a
+/// surge of one; Azure/AKS issue 4818: before that, the operation fails immediately.
 #[test]
 fn aks_fails_at_once_without_room_for_its_whole_surge_and_from_1_35_on_goes_with_one_node() {
-    // Three masters, four workers, two nodes for clients, and one more.
+    // The quota covers three control-plane nodes, four workers, two client nodes and one surge node.
     let room = ["cluster.cloud.quota=10", "strategy.max_surge=2"];
     let old = under("aks-rolling", 4, "", &room);
     assert_eq!(old.upgrade.result, UpgradeResult::Failed);
@@ -163,7 +163,7 @@ fn aks_fails_at_once_without_room_for_its_whole_surge_and_from_1_35_on_goes_with
     assert_eq!(together(&new, "draining"), 1, "behind a single buffer node");
 }
 
-/// Source: AKS troubleshooting, "UnsatisfiablePDB": a budget with maxUnavailable 0 is found before the upgrade begins.
+/// Source: AKS troubleshooting, "UnsatisfiablePDB": a PDB with maxUnavailable 0 is detected before the upgrade starts.
 #[test]
 fn aks_refuses_an_upgrade_that_a_budget_of_zero_would_block_unless_it_is_forced() {
     let zero = "app.web.pdb={ max_unavailable = 0 }";
@@ -176,8 +176,8 @@ fn aks_refuses_an_upgrade_that_a_budget_of_zero_would_block_unless_it_is_forced(
     assert_eq!(forced.upgrade.result, UpgradeResult::Completed, "{:?}", forced.upgrade.blocker);
 }
 
-/// Source: karpenter `pkg/controllers/disruption/types.go`, `NewCandidate`: no candidate with a pod that a budget
-/// keeps, unless terminationGracePeriod is set.
+/// Source: karpenter `pkg/controllers/disruption/types.go`, `NewCandidate`: a node with a pod that a PDB protects is
+/// not a candidate, unless terminationGracePeriod is set.
 #[test]
 fn karpenter_passes_a_node_over_whose_budget_allows_nothing_and_replaces_the_others() {
     let outcome = under("karpenter-drift", 4, KEPT, &[]);
@@ -202,7 +202,8 @@ fn karpenter_disrupts_a_node_of_each_pool_at_a_time() {
     assert_eq!((outcome.upgrade.result, together(&outcome, "surge-wait")), (UpgradeResult::Completed, 2));
 }
 
-/// An app that grows while the masters roll, and an autoscaler that launches a worker for it.
+/// A node pool with a Cluster Autoscaler, which adds a worker when `LOAD` scales the workload up during the
+/// control-plane upgrade.
 const GROWS: &str = r#"
 [[node_pool]]
 name = "workers"
@@ -296,7 +297,7 @@ name = "none"
     assert!(said("unneeded since") && !said("a PodDisruptionBudget blocked eviction"), "{:?}", outcome.upgrade.remarks);
 }
 
-/// The API as a client sees it that asks once a second through the address of the control plane.
+/// A synthetic probe that writes to the API once a second through the control plane's load balancer.
 const API_CLIENT: &str = r#"
 [[probe]]
 name = "api"
@@ -323,8 +324,8 @@ fn the_api_is_there_while_eks_takes_an_update_of_its_control_plane_back() {
     assert_eq!((failed, outcome.requests.lost), (0, 0));
 }
 
-/// Sources: those of each strategy, `rollproof show NAME`: EKS Auto Mode and GKE Autopilot end a drain past its budget,
-/// Rancher does not drain unless told to, k0s tries for ever.
+/// EKS Auto Mode and GKE Autopilot eventually override the PDB, Rancher does not drain by default, and k0s retries
+/// indefinitely. Sources: see `rollproof show NAME` for each strategy.
 #[test]
 fn each_managed_mode_ends_a_blocked_drain_in_its_own_way() {
     for (strategy, overrides, result, violates) in [
@@ -354,7 +355,7 @@ fn rancher_waits_for_no_hook_where_a_cluster_object_names_no_grace_period() {
     assert!(longest(false) < 10.0 && longest(true) > 10.0, "{} {}", longest(false), longest(true));
 }
 
-/// Sources: the same.
+/// Sources: see `rollproof show NAME` for each strategy.
 #[test]
 fn each_managed_mode_upgrades_a_cluster_without_a_loss() {
     for strategy in ["eks-auto", "gke-autopilot", "rancher", "k0s-autopilot"] {
@@ -364,8 +365,8 @@ fn each_managed_mode_upgrades_a_cluster_without_a_loss() {
     }
 }
 
-/// Source: siderolabs/talos issue 7859: while the API server of the master that holds the virtual IP is replaced the
-/// address stays there and refuses.
+/// Source: siderolabs/talos issue 7859: the virtual IP stays on its node while that node's API server is replaced, so
+/// connections are refused.
 #[test]
 fn talos_own_address_refuses_while_the_api_server_of_its_holder_is_replaced() {
     let address = |preset: &str| {
@@ -381,8 +382,8 @@ fn talos_own_address_refuses_while_the_api_server_of_its_holder_is_replaced() {
     assert!(failed(&address("haproxy")) < failed(&vip), "a balancer that asks every master spares its clients");
 }
 
-/// Source: aws/containers-roadmap issue 1453: an Auto Scaling group launches a machine in the short zone and terminates
-/// another some 20 s later, with its pods.
+/// Source: aws/containers-roadmap issue 1453: an Auto Scaling group launches an instance in the zone with too few, and
+/// terminates another, with its pods, about 20 s later.
 #[test]
 fn a_managed_node_group_evens_out_its_zones_by_itself_once_there_is_room_again() {
     let fault =

@@ -1,4 +1,4 @@
-//! What Kubernetes and etcd do by their version: each behaviour on both sides of the release that changed it.
+//! Version-dependent behaviour of Kubernetes and etcd, tested on both sides of the release that changed it.
 
 use rollproof::observe::trace::Trace;
 use rollproof::prove::checks;
@@ -14,7 +14,8 @@ use crate::common::{finished, run};
 const CLIENTS: &str =
     "[[node_pool]]\nname = \"clients\"\ncount = 2\nupgrade = false\nruns_apps = false\nin_load_balancer = false\n";
 
-/// Three masters and three workers, clients beside them, these versions and the rest of the file.
+/// Parses a scenario with three control-plane nodes, three workers, client nodes and these versions, followed by the
+/// TOML in `rest`.
 fn read(from: &str, to: &str, rest: &str) -> Result<Scenario, String> {
     let text = format!(
         "schema = 1\n[cluster]\nversion = {{ from = \"{from}\", to = \"{to}\" }}\n\
@@ -27,11 +28,11 @@ fn cluster(from: &str, to: &str, rest: &str) -> Scenario {
     read(from, to, rest).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-/// An app that loses nothing in an orderly stop.
+/// A workload that loses no requests when it is terminated gracefully.
 const CAREFUL: &str = "[app.web]\nreplicas = 4\nreadiness = { period = \"2s\" }\npre_stop = \"10s\"\ngrace = \"60s\"\n\
                        on_sigterm = \"drain\"\npdb = { max_unavailable = 1 }\ntraffic.users = { from = \"pool:clients\", rps = 50 }\n";
 
-/// When something first happened that this finds, seconds.
+/// The time of the first trace event from `after` on that matches `wanted`, in seconds.
 fn first(trace: &Trace, after: f64, wanted: impl Fn(&Fact) -> bool) -> Option<f64> {
     let found = trace.records.iter().filter(|record| record.at.secs_f64() >= after);
     found.map(|record| (record.at.secs_f64(), &record.fact)).find(|(_, fact)| wanted(fact)).map(|(at, _)| at)
@@ -124,7 +125,7 @@ fn a_volume_of_a_machine_that_goes_right_after_its_drain_is_held_for_six_minutes
 fn the_second_of_two_pods_that_go_together_leaves_the_slices_up_to_a_second_later_from_1_19_on() {
     let fault =
         |pod: u32, at: &str| format!("[[fault]]\nkind = \"pod-delete\"\ntarget = \"web-{pod}\"\nat = \"{at}\"\n");
-    // The first write is under way when the second deletion is heard of.
+    // Slow etcd writes keep the first EndpointSlice update in flight when the second deletion arrives.
     let slow = "[cluster.etcd]\nfsync = \"60ms\"\n";
     let rest = format!(
         "{CAREFUL}{}{}[strategy]\nname = \"none\"\n[limits]\nhorizon = \"5m\"\n",
@@ -144,8 +145,8 @@ fn the_second_of_two_pods_that_go_together_leaves_the_slices_up_to_a_second_late
     assert!((0.9..1.6).contains(&lag("1.30.4")), "{}", lag("1.30.4"));
 }
 
-/// Source: apiserver `secure_serving.go` RunServer; measured on 1.36.2: 60 s beside a standby scheduler, 1.3 s with nobody
-/// watching.
+/// Source: apiserver `secure_serving.go` RunServer. Measured on 1.36.2: shutdown takes 60 s with a standby scheduler's
+/// watches, and 1.3 s without watchers.
 #[test]
 fn an_api_server_that_is_watched_is_killed_at_the_end_of_its_grace_from_1_21_on() {
     let gap = |from: &str, to: &str| {
@@ -160,7 +161,8 @@ fn an_api_server_that_is_watched_is_killed_at_the_end_of_its_grace_from_1_21_on(
     assert!(old < 25.0 && new > 30.0, "{old} and {new} s");
 }
 
-/// Source: kubernetes PR 108033; measured on 1.36.2: a server that is stopped together with its etcd holds its port for 20 s.
+/// Source: kubernetes PR 108033. Measured on 1.36.2: an API server that is stopped together with its etcd holds its
+/// port for 20 s.
 #[test]
 fn what_is_started_in_place_of_a_server_that_cannot_leave_its_service_dies_from_1_24_on() {
     let rest = format!(

@@ -1,6 +1,7 @@
-//! Admission webhooks on the write path: who is refused what when their backends are gone.
+//! Admission webhooks: which API writes are rejected while their backends are unavailable.
 //!
-//! Source: `k8s.io/apiserver pkg/admission/plugin/webhook`; kubernetes docs, "Avoiding deadlocks in self-hosted webhooks".
+//! Source: `k8s.io/apiserver pkg/admission/plugin/webhook`; kubernetes docs, "Avoiding deadlocks in self-hosted
+//! webhooks".
 
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::UpgradeResult;
@@ -38,7 +39,7 @@ fn a_webhook_that_leaves_its_own_pods_out_or_may_be_ignored_lets_the_roll_comple
     }
 }
 
-/// A webhook on evictions whose pod is on a node that loses its power.
+/// The TOML of a scenario with a webhook on evictions, whose only backend pod is on a node that loses power.
 fn evictions_text(policy: &str, timeout: &str) -> String {
     format!(
         r#"
@@ -86,7 +87,8 @@ fn on_evictions(policy: &str, timeout: &str) -> Scenario {
     scenario::parse("evictions", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-/// The ReplicaSet controller replaces a pod as soon as its deletion is asked for, when it still answers.
+/// The ReplicaSet controller creates the replacement as soon as deletion is requested, while the old backend pod still
+/// answers.
 #[test]
 fn a_drain_of_the_backend_alone_deadlocks_nothing() {
     let moved = ["app.policy.pool=\"workers\"", "fault=[]"];
@@ -116,7 +118,7 @@ fn a_silent_backend_holds_each_write_for_its_time_out_and_then_refuses_it() {
     assert!(refused[0].0 - passed[0].0 > 4.9, "10 s and 5 s: {refused:?} {passed:?}");
 }
 
-/// All validating webhooks are asked at once, and each that fails is an event of its own.
+/// Validating webhooks are called in parallel, and each failure is a separate trace event.
 #[test]
 fn two_webhooks_that_fail_one_write_are_both_told() {
     let second = "[[webhook]]\nname = \"second\"\napp = \"policy\"\nrules = [\"CREATE pods/eviction\"]\nfailure_policy = \"Ignore\"\n";
@@ -140,21 +142,21 @@ fn a_cluster_whose_webhooks_match_nothing_runs_as_one_without() {
         let with = run(&load("webhook-deadlock", &["webhook[0].rules=[\"DELETE nodes/status\"]"]), seed);
         let without = run(&load("webhook-deadlock", &["webhook=[]"]), seed);
         assert_eq!(with.upgrade.result, UpgradeResult::Completed, "seed {seed}: {:?}", with.upgrade.blocker);
-        // Its API servers' machines have rules, which costs events and changes nothing.
+        // The webhook adds kube-proxy rule updates on the control-plane nodes, so compare the results, not the digests.
         assert_eq!(with.requests, without.requests, "seed {seed}");
         assert_eq!(with.upgrade, without.upgrade, "seed {seed}");
     }
 }
 
-/// A webhook on leases whose pod, on a node of its own, is drained and finds no other.
+/// A scenario with a webhook on Lease updates, whose only backend pod is evicted and cannot be rescheduled.
 fn on_leases(policy: &str) -> Scenario {
     let text = evictions_text(policy, "10s").replace("\"CREATE pods/eviction\"", "\"UPDATE leases\"");
     let text = text.split("[[fault]]").next().expect("all before it").replace("start = \"2m\"", "nodes = \"edge-1\"");
     scenario::parse("leases", &text, &[], None).unwrap_or_else(|refused| panic!("{refused}"))
 }
 
-/// Source: `pkg/controller/nodelifecycle`, node-monitor-grace-period 40 s and node-monitor-period 5 s; the kubelet renews
-/// each 10 s.
+/// Source: `pkg/controller/nodelifecycle`, node-monitor-grace-period 40 s and node-monitor-period 5 s; the kubelet
+/// renews its Lease every 10 s.
 #[test]
 fn nodes_whose_renewals_are_refused_are_lost_after_their_grace() {
     for (policy, lost) in [("Fail", true), ("Ignore", false)] {

@@ -1,33 +1,34 @@
-//! Random plans that are valid, as the TOML that people would write.
+//! proptest strategies that generate valid random scenarios as TOML.
 
 use std::fmt::Write;
 
 use proptest::prelude::*;
 use proptest::sample::select;
 
-/// A random plan. Every field is a choice; names follow from places: pools `p0`, apps `a0`, groups `g0`.
+/// The random choices that define a scenario. Node pools, workloads and client groups are named by index: `p0`, `a0`,
+/// `g0`.
 #[derive(Clone, Debug)]
 pub struct Plan {
     masters: u32,
-    /// Minor version before, and whether the next minor follows or a patch.
+    /// The initial minor version, and whether the upgrade goes to the next minor version instead of a patch version.
     version: (u32, bool),
     plane: Vec<&'static str>,
     strategy: (&'static str, Vec<&'static str>),
-    /// Machines of each pool, zones, and the kind of machine.
+    /// The node count, zone count and instance preset of each node pool.
     pools: Vec<(u32, u32, &'static str)>,
     apps: Vec<App>,
     faults: Vec<Fault>,
-    /// A budget over all apps.
+    /// The rule of a PodDisruptionBudget that selects all workloads.
     shared_budget: Option<&'static str>,
     queues: bool,
     clients: bool,
-    /// Each request is simulated by itself, whatever its group says.
+    /// Forces per-request mode for every client group.
     singly: bool,
-    /// A limit of requests at a time that no pod ever comes near.
+    /// Adds a concurrency limit that no pod ever reaches.
     ample: bool,
     added: bool,
     never: bool,
-    /// Seconds.
+    /// The simulated time limit, in seconds.
     horizon: u32,
 }
 
@@ -42,7 +43,8 @@ struct App {
 }
 
 impl App {
-    /// Whether many requests to it are simulated one by one: an hour of them costs as much as a day of others.
+    /// Whether many of the workload's requests are simulated individually, which makes an hour cost as much as a day
+    /// does otherwise.
     fn is_laborious(&self) -> bool {
         let felt = self.manners.iter().any(|line| FELT.iter().any(|manner| line.starts_with(manner)));
         let singly = |group: &Group| felt || group.settings.iter().any(|line| line.starts_with("mode"));
@@ -62,23 +64,23 @@ struct Group {
 struct Fault {
     kind: &'static str,
     victim: u32,
-    /// A time in seconds; or a phase of a unit.
+    /// `Ok`: a time in seconds. `Err`: a node or group, and one of its upgrade phases.
     at: Result<u32, (u8, &'static str)>,
     offset: u32,
     lasting: Option<&'static str>,
 }
 
-/// One line of each table of alternatives, or none.
+/// Picks at most one TOML line from each list of alternatives.
 fn some_of(alternatives: &'static [&'static [&'static str]]) -> impl Strategy<Value = Vec<&'static str>> {
     let each: Vec<_> = alternatives.iter().map(|lines| prop::option::of(select(*lines))).collect();
     each.prop_map(|chosen| chosen.into_iter().flatten().collect())
 }
 
-/// Load balancers of Services, of all clouds.
+/// The load balancer presets for Services, across all clouds.
 const BALANCERS: [&str; 9] =
     ["elb-classic", "nlb", "nlb-ip", "alb", "alb-ip", "google", "google-local", "google-http", "azure"];
 
-/// Addresses of the API that one master holds.
+/// The API load balancer settings that use a virtual IP, which one control-plane node holds.
 const HELD: [&str; 3] =
     ["load_balancer = \"kube-vip\"", "load_balancer = \"keepalived\"", "load_balancer = \"talos-vip\""];
 
@@ -92,7 +94,7 @@ const PLANE: &[&[&str]] = &[
     &["controllers.restart = \"10s\""],
 ];
 
-/// Settings that all presets have, and settings that are dropped where a preset lacks them.
+/// kOps settings. Those that a kOps version lacks are ignored for that version.
 const SETTINGS: &[&[&str]] = &[
     &["start = \"0s\"", "start = \"5m\""],
     &["control_plane_interval = \"0s\"", "control_plane_interval = \"15s\""],
@@ -139,7 +141,7 @@ const MANNERS: &[&[&str]] = &[
     &["concurrency = 1", "concurrency = 20"],
 ];
 
-/// Manners by which one request is felt by others, or by the pod's end.
+/// Workload settings that make requests affect each other or the time at which a pod exits.
 const FELT: [&str; 3] = ["concurrency", "on_sigterm = \"close-idle\"", "on_sigterm = \"drain\""];
 
 const BUDGETS: &[&str] = &[
@@ -226,7 +228,7 @@ const OF_MASTERS: &[&str] = &[
 const PHASES: &[&str] =
     &["premarked", "cordoned", "draining", "detaching", "transition", "booting", "joining", "gate", "soak"];
 
-/// Strategies of the one machinery, with their defaults.
+/// The strategies that are built on the generic stage runner.
 const MACHINERY: &[&str] = &[
     "kubeadm",
     "kubespray",
@@ -262,7 +264,7 @@ const MACHINERY: &[&str] = &[
     "delete-drain",
 ];
 
-/// A plan of one's own: a stage of masters, perhaps, and one of workers, from random primitives.
+/// Generates a custom upgrade plan from random steps: an optional control-plane stage and a worker stage.
 fn own() -> impl Strategy<Value = Vec<&'static str>> {
     let masters = prop::option::of(select(MASTER_STAGES));
     let stage = (select(OWN_STEPS), some_of(OWN_STAGE), some_of(OWN_ENDS));
@@ -312,7 +314,7 @@ const OWN_ENDS: &[&[&str]] = &[&[
     "on_error = { drain = \"ignore\", api = \"ignore\", gate = \"ignore\" }",
 ]];
 
-/// Settings of the machinery's strategies that few others have.
+/// Non-default settings that are specific to one strategy or a few.
 const OF_TOOLS: &[(&str, &[&str])] = &[
     ("gke-blue-green", &["cancel_after = \"4m\"", "batch = 0", "rollback_after = \"20m\"\nrespect_pdb = true"]),
     ("gke-surge", &["maintenance_window_duration = \"4m\"", "drain_limit = \"3m\"\nmax_unavailable = 2"]),
@@ -350,7 +352,7 @@ const OF_TOOLS: &[(&str, &[&str])] = &[
     ("gke-autopilot", &["spot = true\ndrain_limit = \"3m\"", "nodes_at_once = 1"]),
 ];
 
-/// A strategy of the machinery: with its defaults, or one of its own ways.
+/// Generates a strategy other than kOps: with its defaults, with specific settings, or as a custom plan.
 fn tool() -> impl Strategy<Value = (&'static str, Vec<&'static str>)> {
     let ways: Vec<(&'static str, &'static str)> =
         OF_TOOLS.iter().flat_map(|(name, ways)| ways.iter().map(move |way| (*name, *way))).collect();
@@ -361,7 +363,7 @@ fn tool() -> impl Strategy<Value = (&'static str, Vec<&'static str>)> {
     ]
 }
 
-/// Any plan.
+/// Generates a random scenario.
 pub fn plan() -> impl Strategy<Value = Plan> {
     let version = (13_u32..=33, any::<bool>());
     let pools = prop::collection::vec((1_u32..=6, 1_u32..=3, select(&["ec2", "ec2-image", "in-place"][..])), 1..=3);
@@ -428,28 +430,29 @@ impl Plan {
         Plan { clients: false, ..self.clone() }
     }
 
-    /// The same without manners by which requests are felt: queues, and processes that exit when all are answered; and
-    /// without an address of the API that moves. Whom that cuts dials again in its own time, and whoever is back first
-    /// holds a server that stops: a kube-proxy, too, and those are there for users only.
+    /// The same scenario without any way for requests to affect the cluster: no concurrency limits, and no processes
+    /// that exit once their requests finish. It has no virtual IP either: after a failover, the first client to
+    /// reconnect delays an API server's shutdown, and that can be a kube-proxy, which is simulated only for client
+    /// traffic.
     pub fn unfelt(&self) -> Plan {
         let mut plan = Plan { queues: false, horizon: 6 * 3600, ..self.clone() };
         plan.plane.retain(|line| !HELD.contains(line));
         plan
     }
 
-    /// Without lines of apps that begin so.
+    /// The same scenario without the workload settings that start with one of `keys`.
     fn without(&self, keys: &[&str]) -> Plan {
         let mut plan = self.clone();
         plan.apps.iter_mut().for_each(|app| app.manners.retain(|line| !keys.iter().any(|key| line.starts_with(key))));
         plan
     }
 
-    /// The same with apps that answer before any client gives up.
+    /// The same scenario with the default latency, so that workloads answer before any client times out.
     pub fn quick(&self) -> Plan {
         self.without(&["latency"])
     }
 
-    /// The cluster for ten minutes with nobody who changes anything.
+    /// The same cluster for ten minutes, without an upgrade, faults or restarts.
     pub fn at_rest(&self) -> Plan {
         let mut plan = self.unfelt().quick().without(&["restart_at"]);
         (plan.strategy, plan.faults, plan.horizon) = (("none", Vec::new()), Vec::new(), 600);
@@ -457,42 +460,42 @@ impl Plan {
         plan
     }
 
-    /// The same with each request simulated by itself.
+    /// The same scenario with every client group in per-request mode.
     pub fn with_single_requests(&self) -> Plan {
         Plan { singly: true, ..self.clone() }
     }
 
-    /// The same for an hour at most.
+    /// The same scenario with a simulated time limit of one hour.
     pub fn short(&self) -> Plan {
         Plan { horizon: 3600, ..self.clone() }
     }
 
-    /// The same with a limit that never binds.
+    /// The same scenario with a concurrency limit that is never reached.
     pub fn with_an_ample_limit(&self) -> Plan {
         Plan { ample: true, ..self.clone() }
     }
 
-    /// One more group, `a0/added`, first of all.
+    /// The same scenario with an extra client group, `a0/added`, before all others.
     pub fn with_one_more_group(&self) -> Plan {
         Plan { added: true, ..self.clone() }
     }
 
-    /// A fault that waits for a phase of a machine that the plan leaves alone.
+    /// The same scenario with a fault that waits for an upgrade phase of a node that is never upgraded.
     pub fn with_a_fault_that_never_comes(&self) -> Plan {
         Plan { never: true, ..self.clone() }
     }
 
-    /// Its horizon, seconds.
+    /// The simulated time limit, in seconds.
     pub fn horizon_s(&self) -> f64 {
         f64::from(self.horizon)
     }
 
-    /// Three times the time.
+    /// The same scenario with three times the simulated time limit.
     pub fn with_a_longer_horizon(&self) -> Plan {
         Plan { horizon: self.horizon * 3, ..self.clone() }
     }
 
-    /// The scenario's text.
+    /// Renders the scenario as TOML.
     pub fn toml(&self) -> String {
         let (minor, next) = self.version;
         let (to, patch) = if next { (minor + 1, 2) } else { (minor, 9) };
@@ -574,7 +577,7 @@ impl Plan {
             "image-crash-loop" | "image-never-ready" => Some(format!("a{}", fault.victim as usize % self.apps.len())),
             "pod-delete" | "pod-crash" | "sandbox-crash" | "memory-kill" => {
                 let app = fault.victim as usize % self.apps.len();
-                // An app without pods has no target.
+                // Skip the fault if the workload has no pods to target.
                 let Some(pod) = fault.victim.checked_rem(self.apps[app].replicas) else { return };
                 Some(format!("a{app}-{pod}"))
             }

@@ -1,4 +1,4 @@
-//! T8: ways back; and what a tool that dies in mid-plan leaves and finds again.
+//! Rollbacks, and upgrade tools that crash in the middle of an upgrade.
 
 use rollproof::observe::trace::Trace;
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
@@ -7,14 +7,14 @@ use rollproof::world::ids::NodeId;
 
 use super::{finished, load, run};
 
-/// Tools with two pools, and the setting of the soak before the old one goes.
+/// The blue-green strategies, each with its setting for the soak time before the old pool is deleted.
 const TWO_POOLS: [(&str, &str); 3] = [
     ("gke-blue-green", "node_pool_soak_duration"),
     ("aks-blue-green", "final_soak_duration"),
     ("blue-green-manual", "soak"),
 ];
 
-/// Where each pod stands that was bound and is not gone at the end.
+/// The node of each pod that was bound during the run and is not deleted at the end.
 fn hosts(trace: &Trace) -> Vec<NodeId> {
     let mut hosts = std::collections::BTreeMap::new();
     for record in &trace.records {
@@ -47,7 +47,8 @@ fn t8_blue_green_goes_back_in_mid_drain_or_within_its_soak_without_a_new_machine
             let launched = |fact: Fact| matches!(fact, Fact::MachineLaunched { .. });
             let after = trace.records[undone..].iter().filter(|record| launched(record.fact)).count();
             assert_eq!(after, 0, "{name} {when} needs no machine");
-            // Three masters, three blue workers, two of the clients; three new masters come before green.
+            // Nodes 0 to 2 are the control plane, 3 to 5 the blue workers, 6 and 7 the clients, 8 to 10 the new control
+            // plane, and 11 on the green workers.
             let hosts = hosts(&trace);
             assert!(!hosts.is_empty() && hosts.iter().all(|node| (3..6).contains(&node.0)), "{name} {when}: {hosts:?}");
             let gone = |fact: Fact| matches!(fact, Fact::MachineStopping { node } if node.0 >= 11);

@@ -1,4 +1,4 @@
-//! T12: one seed, one log of events; and what a poll's period may move.
+//! Every strategy is deterministic, and a health check's polling interval delays the upgrade by a bounded amount.
 
 use rollproof::scenario;
 
@@ -15,7 +15,7 @@ fn t12_a_seed_gives_one_log_of_events_with_every_strategy() {
     }
 }
 
-/// A plan of one gate for each of three masters, which looks this often.
+/// When the last control-plane health check of `own-plan` passes, in seconds, with the polling interval `every`.
 fn ends(every: &str, start: &str) -> f64 {
     let text = std::fs::read_to_string(path("own-plan")).expect("it is shipped").replace("every = \"15s\"", every);
     let own = &[format!("strategy.start=\"{start}\"")];
@@ -30,7 +30,7 @@ fn t12_a_gates_period_moves_its_end_by_less_than_itself_a_gate() {
     let quick = ends("every = \"1s\"", "1m");
     for (period, every) in [(7.0, "every = \"7s\""), (15.0, "every = \"15s\""), (40.0, "every = \"40s\"")] {
         let slow = ends(every, "1m");
-        // Each gate asks for two successes; its first failure begins the grid, each later one a new one.
+        // Each of the three health checks needs two successes, and every failure restarts its polling interval.
         let moved = slow - quick;
         assert!((0.0..3.0 * period).contains(&moved), "{every}: {slow} s and {quick} s");
     }

@@ -1,10 +1,11 @@
-//! T3, T4, T7 and T9: how a drain that a budget blocks, and a gate that never passes, end in each tool's own way.
+//! How each upgrade tool handles a drain that a PodDisruptionBudget blocks, and a health check that never passes.
 
 use rollproof::sim::outcome::{Outcome, UpgradeResult};
 
 use super::{load, load_own, longest, run};
 
-/// A worker whose kubelet is dead from the first worker's turn on: a node of the same group that is never Ready.
+/// Permanently powers off a worker during the first worker's upgrade, so that a node of the same group is never Ready
+/// again.
 const DEAD_WORKER: &str =
     "fault=[{ kind = \"node-power-off\", target = \"workers-3\", at = \"workers-1:soak\", lasting = \"never\" }]";
 
@@ -15,7 +16,7 @@ fn seconds_of(outcome: &Outcome, unit: &str, phase: &str) -> f64 {
 
 #[test]
 fn t3_a_blocked_drain_ends_a_kops_group_after_fifteen_minutes_and_the_next_group_begins() {
-    // Source: kops pkg/instancegroups/instancegroups.go, rollingupdate.go: a drain error is no exitable error.
+    // Source: kops pkg/instancegroups/instancegroups.go, rollingupdate.go: a drain error is not an "exitable" error.
     let second = "node_pool=[{ name = \"clients\", count = 2, upgrade = false, runs_apps = false, in_load_balancer = false }, \
                   { name = \"a\", count = 1 }, { name = \"b\", count = 1, runs_apps = false }]";
     let outcome = run(&load("stuck-pdb", "kops", &[second]), 1);
@@ -39,7 +40,7 @@ fn t4_a_kops_gate_that_never_passes_stops_the_run_within_half_a_minute_of_its_ti
     assert_eq!(outcome.upgrade.result, UpgradeResult::Failed, "{:?}", outcome.upgrade.blocker);
     let gate = longest(&outcome, "gate");
     assert!((900.0..=930.0).contains(&gate), "{gate} s");
-    // A worker of another group that is dead is none of this group's business.
+    // Validation ignores a dead worker in another instance group.
     let other = "node_pool=[{ name = \"a\", count = 1 }, { name = \"workers\", count = 3 }, \
                  { name = \"z\", count = 1, upgrade = false, runs_apps = false }, \
                  { name = \"clients\", count = 2, upgrade = false, runs_apps = false, in_load_balancer = false }]";
@@ -48,8 +49,8 @@ fn t4_a_kops_gate_that_never_passes_stops_the_run_within_half_a_minute_of_its_ti
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
 }
 
-/// How a drain ends that a budget never lets through: the tool, its settings, what becomes of the plan, and after how
-/// many seconds of draining; none where it goes on for ever. Sources: those of the strategies, `rollproof show NAME`.
+/// How a drain ends if a PDB always blocks it: the strategy, its settings, the upgrade's result, and the seconds of
+/// draining (`None` if it never ends). Sources: see `rollproof show NAME` for each strategy.
 const BLOCKED: [(&str, &[&str], UpgradeResult, Option<f64>); 36] = [
     ("talos-os", &[], UpgradeResult::Failed, Some(300.0)),
     ("talos-os", &["strategy.legacy=true"], UpgradeResult::Completed, Some(300.0)),
@@ -79,7 +80,7 @@ const BLOCKED: [(&str, &[&str], UpgradeResult, Option<f64>); 36] = [
     ("aks-auto-upgrade", &[], UpgradeResult::Failed, Some(1800.0)),
     ("karpenter-expiration", &[], UpgradeResult::Stalled, None),
     ("microk8s", &[], UpgradeResult::Stalled, None),
-    // It never begins the node: nothing is drained.
+    // Karpenter never selects the node, so nothing is drained.
     ("karpenter-drift", &[], UpgradeResult::Stalled, Some(0.0)),
     ("kops-1.15", &[], UpgradeResult::Stalled, None),
     ("kubeadm", &[], UpgradeResult::Stalled, None),
@@ -106,7 +107,8 @@ fn t7_a_blocked_drain_ends_in_each_tools_own_way_at_its_own_time() {
         let drained = if name == "eksctl" { total } else { longest(&outcome, "draining") };
         assert_eq!(outcome.upgrade.result, result, "{name} {settings:?}: {:?}", outcome.upgrade.blocker);
         match after {
-            // A refused eviction sleeps up to 20 s; what is deleted past the budget takes up to its grace to go.
+            // A blocked eviction is retried after up to 20 s, and a pod that is deleted despite the PDB takes up to its
+            // grace period to terminate.
             Some(after) => {
                 let slack = if result == UpgradeResult::Completed { 20.0 + 61.0 } else { 20.0 };
                 assert!((after - 1e-6..=after + slack).contains(&drained), "{name} {settings:?}: {drained} s");

@@ -1,7 +1,7 @@
-//! Each strategy at its best and at its known worst: what the opening comment of a scenario expects is what runs show.
+//! Each strategy's best-case and worst-case scenario must behave as its opening comment says.
 //!
-//! The comment is the claim: after `Expected:` stands `holds`, or `refuted` with the laws that break; a quoted phrase
-//! is part of what the plan was blocked or ended by.
+//! In that comment, `Expected:` is followed by `holds`, or by `refuted` and the violated invariants. A quoted phrase
+//! must appear in the upgrade's blocker or the tool's output.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use rollproof::strategy::CATALOG;
 
 use super::{laws, load_own, run};
 
-/// A strategy's name as part of a scenario's: no dot.
+/// A strategy's name as it appears in scenario file names, with dashes instead of dots.
 fn as_name(strategy: &str) -> String {
     strategy.replace('.', "-")
 }
@@ -52,9 +52,9 @@ fn each_strategy_is_shown_at_its_best_and_at_its_worst() {
     for strategy in CATALOG.iter().map(|strategy| strategy.entry.name) {
         let is_shown = |end: &str| names.contains(&format!("{}-{end}", as_name(strategy)));
         match strategy {
-            // Not orchestrators; the user's own plan has scenarios/own-plan.toml.
+            // These are not upgrade tools. Custom plans are covered by `scenarios/own-plan.toml`.
             "none" | "by-hand" | "kubectl-drain" | "plan" => {}
-            // They have no best.
+            // This strategy has no best case.
             "big-bang" => assert!(is_shown("worst"), "{strategy}"),
             _ => assert!(is_shown("best") && is_shown("worst"), "{strategy}"),
         }

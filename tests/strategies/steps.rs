@@ -1,5 +1,5 @@
-//! The steps of tools that are made of other tools' parts, as they are taken on the book's cluster: one line for each
-//! step of a unit, in order, with the minute in which it begins.
+//! Snapshots of the upgrade steps on `book-ch18`, for the strategies that are built from parts of others. Each line is
+//! one step, with the minute in which it starts.
 
 use std::fmt::Write;
 

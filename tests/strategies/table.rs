@@ -1,5 +1,5 @@
-//! What each strategy does that its neighbours do not, observed in runs: the page `src/strategy/differences.md`, which
-//! `rollproof list strategies -v` prints. Nobody writes it by hand: `BLESS=1 cargo test --test strategies table` does.
+//! Generates `src/strategy/differences.md` from simulations: the comparison of strategies that `rollproof list
+//! strategies -v` prints. Update it with `BLESS=1 cargo test --test strategies table`.
 
 use std::fmt::Write;
 
@@ -60,7 +60,7 @@ balancers. If a strategy cordons all old nodes before new ones are Ready, the
 load balancer has no targets and external requests fail.
 ";
 
-/// One strategy's line of both tables.
+/// One strategy's row in both tables of the page.
 struct Row {
     name: &'static str,
     blocked: String,
@@ -78,13 +78,13 @@ struct Row {
 }
 
 fn minutes(seconds: f64) -> String {
-    // A deadline that is found to have passed a moment early is that deadline.
+    // Add a second, so that a timeout that fires slightly early is not rounded down a whole minute.
     let minutes = ((seconds + 1.0) / 60.0).floor();
     if minutes >= 120.0 { format!("{:.0}h", minutes / 60.0) } else { format!("{minutes:.0}m") }
 }
 
 fn blocked(name: &str) -> String {
-    // A day is the longest deadline of all.
+    // The longest drain timeout of any strategy is one day.
     let outcome = run(&load("stuck-pdb", name, &["limits.horizon=\"48h\""]), 1);
     let drained = longest(&outcome, "draining");
     let open = outcome.upgrade.steps.iter().any(|step| step.phase == "draining" && step.end_s.is_none());
@@ -102,7 +102,7 @@ fn blocked(name: &str) -> String {
     }
 }
 
-/// Machines beyond the cluster's size, at most.
+/// The peak number of nodes above the cluster's normal size.
 fn extra(trace: &Trace) -> i64 {
     let (mut now, mut most) = (0, 0);
     for record in &trace.records {
@@ -116,12 +116,12 @@ fn extra(trace: &Trace) -> i64 {
     most
 }
 
-/// Whether a node is one of the workers that were there at the start, or the place that one of them had.
+/// Whether a node is one of the three original workers.
 fn is_old_worker(node: NodeId, trace: &Trace) -> bool {
     (3..6).contains(&node.0) && trace.names.nodes[node].starts_with("workers")
 }
 
-/// Workers in the hands of the plan at once, and the order in which they came.
+/// The peak number of workers being drained or replaced at once, and the order in which they were processed.
 fn turns(trace: &Trace) -> (usize, String) {
     let drains = |fact: Fact| matches!(fact, Fact::StepBegan { unit: Unit::Node(node), phase: StepPhase::Draining, .. } if is_old_worker(node, trace));
     let drained = trace.records.iter().any(|record| drains(record.fact));
@@ -161,7 +161,8 @@ fn cordoned_first(trace: &Trace) -> &'static str {
     }
 }
 
-/// What becomes of the master that leads, and whether masters leave the API's load balancer before they stop.
+/// The `leader` and `API` columns: whether the etcd leader's node is stopped while it leads, and whether control-plane
+/// nodes leave the API load balancer before they stop.
 fn masters(trace: &Trace) -> (&'static str, &'static str) {
     let (mut leader, mut cut, mut stopped): (Option<MasterId>, bool, Vec<u32>) = (None, false, Vec::new());
     let (mut in_rotation, mut before, mut at_transition) = ([true; 3], 0, [None; 3]);
@@ -176,7 +177,7 @@ fn masters(trace: &Trace) -> (&'static str, &'static str) {
                 if !stopped.contains(&node) =>
             {
                 stopped.push(node);
-                // A member that is asked to stop hands over by itself; the question is whether the tool did before.
+                // etcd transfers leadership on SIGTERM anyway, so check who led when the tool began replacing the node.
                 cut |= at_transition[node as usize].unwrap_or(leader) == Some(MasterId(node));
                 before += usize::from(!in_rotation[node as usize]);
             }
@@ -201,7 +202,7 @@ fn masters(trace: &Trace) -> (&'static str, &'static str) {
     )
 }
 
-/// Who may go back: the tool by itself, or the operator.
+/// The `back` column: whether the upgrade tool rolls back by itself, or the user can.
 fn back(name: &str) -> &'static str {
     let has = |key: &str| {
         let strategy = CATALOG.iter().find(|strategy| strategy.entry.name == name).expect("it is listed");
@@ -209,7 +210,7 @@ fn back(name: &str) -> &'static str {
     };
     let goes_back =
         |outcome: &Outcome| outcome.upgrade.blocker.as_deref().is_some_and(|why| why.contains("rolled back"));
-    // A budget that keeps every pod of the app.
+    // A PDB that blocks every eviction triggers an automatic rollback, if the tool has one.
     if goes_back(&run(&load("book-ch18", name, &["app.web.pdb.max_unavailable=0"]), 1)) {
         return "tool";
     }

@@ -19,7 +19,8 @@ the values that apply to your scenario, with their sources. `rollproof show NAME
 strategy, fault, actor or rollout tool.
 ";
 
-/// A setting's description in the schema has the form "MEANING ALLOWED_VALUES.[UNIT.]SOURCE". These start the last two.
+/// A setting's description in the schema has the form `MEANING ALLOWED_VALUES.[UNIT.]SOURCE`. These two prefixes
+/// introduce the unit and the source.
 const UNIT: &str = " Unit: ";
 const SOURCE: &str = " Default from: ";
 

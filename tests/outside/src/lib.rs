@@ -1,4 +1,4 @@
-//! A team's plan, and what the team holds it to.
+//! An example downstream crate: a team's scenario, with a custom invariant, strategy and fault.
 
 use rollproof::api::{App, Law, Pool, ScenarioBuilder, Traffic};
 use rollproof::base::Span;
@@ -10,7 +10,7 @@ use rollproof::strategy::machinery::{Amount, Groups, Plan, Run, Stage, Step, Tra
 use rollproof::strategy::{StrategyEntry, Target};
 use rollproof::world::disturbance::Disturbance;
 
-/// The shop on so many workers.
+/// A cluster with this many workers and replicas of the `shop` workload.
 pub fn shop(workers: u32, replicas: u32) -> ScenarioBuilder {
     let buyers = Traffic::new("buyers").from("pool:clients").rps(20);
     let shop = App::new("shop").replicas(replicas).readiness("2s", 2).pre_stop("10s").on_sigterm("drain");
@@ -22,12 +22,12 @@ pub fn shop(workers: u32, replicas: u32) -> ScenarioBuilder {
         .strategy("kops-1.15")
 }
 
-/// The team's own law: the shop never has fewer pods than this.
+/// A custom invariant: `shop` always has at least this many Ready pods.
 pub fn keeps(pods: u32) -> Law {
     Law::always("the shop keeps its pods", move |truth| truth.ready("shop") >= Some(pods))
 }
 
-/// The team's own upgrade: masters one after another, then so many workers at a time.
+/// A custom strategy that replaces the control-plane nodes one at a time, then `workers_at_once` workers at a time.
 pub static ROLL: StrategyEntry = StrategyEntry {
     entry: &Entry {
         name: "shop-roll",
@@ -58,7 +58,7 @@ pub static ROLL: StrategyEntry = StrategyEntry {
     hides_etcd: false,
 };
 
-/// What happened to the team once: somebody pulled a cable.
+/// A custom fault that disconnects a node from the network for 20 s.
 pub static CABLE: FaultEntry = FaultEntry {
     entry: &Entry {
         name: "pulled-cable",

@@ -1,4 +1,4 @@
-//! The team's tests.
+//! Tests of the example downstream crate.
 
 use outside::{CABLE, ROLL, keeps, shop};
 use proptest::prelude::Strategy;
