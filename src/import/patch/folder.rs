@@ -160,7 +160,9 @@ fn script(objects: &[ObjectFile]) -> String {
     let mut text = format!("#!/bin/sh\n{}set -eu\nfolder=$(dirname -- \"$0\")\n\n", comment(about, 0));
     for file in objects {
         let words: Vec<String> = file.kubectl.iter().map(|word| shell_word(word)).collect();
-        text += &format!("kubectl {} \"$folder/{}\" \"$@\"\n", words.join(" "), file.name);
+        // kubectl splits the value of -f at commas, which the folder's path may contain.
+        let redirect = if words.last().is_some_and(|flag| flag == "-f") { "- <" } else { "" };
+        text += &format!("kubectl {} {redirect}\"$folder/{}\" \"$@\"\n", words.join(" "), file.name);
     }
     text
 }
