@@ -78,11 +78,8 @@ pub(super) fn compose(
     affinity::rows(&mut apps, objects, &inventory);
     for app in &mut apps {
         placement::rows(app, &inventory);
-        live::rows(
-            app,
-            &inventory,
-            quotas.binary_search_by_key(&app.object.namespace, |(namespace, _)| namespace).is_ok(),
-        );
+        let has_quota = quotas.binary_search_by_key(&app.object.namespace, |(namespace, _)| namespace).is_ok();
+        live::rows(app, &inventory, has_quota);
         replicas(app);
     }
     messages.extend(without_traffic(&apps));

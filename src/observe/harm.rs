@@ -58,6 +58,12 @@ pub(crate) struct Downtime {
 }
 
 impl Downtime {
+    /// Whether the pod that ended the period was running throughout, and had only been marked as not Ready.
+    pub(crate) fn had_running_pod(&self) -> bool {
+        let began_unready = matches!(self.began.fact, Fact::PodReady { .. });
+        began_unready && matches!(self.recovery[..], [(Stage::Readiness, _)])
+    }
+
     /// The stage that took longest, with its duration.
     pub(crate) fn longest_wait(&self) -> Option<(Stage, Span)> {
         let starts = std::iter::once(self.began.at).chain(self.recovery.iter().map(|(_, end)| end.at));

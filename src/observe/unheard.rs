@@ -5,7 +5,7 @@
 
 use super::trace::Trace;
 use crate::base::Span;
-use crate::world::ids::NodeId;
+use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::fact::Fact;
 use crate::world::store::{ApiError, Component};
 use crate::world::tables::watch::ClientKind;
@@ -13,6 +13,8 @@ use crate::world::tables::watch::ClientKind;
 /// A component's outage is reported if it overlaps more than `1 / LEAST_PART` of the time at risk. Chosen so that a
 /// leader change (17 s) counts within the 100 s for which a lost node then goes unnoticed, but a reconnect does not.
 const LEAST_PART: u64 = 10;
+/// Periods at risk that differ by no more than this count as equally long.
+const SAME_LENGTH: Span = Span::millis(1);
 
 /// The period between two trace events, given as indices into the trace. `to` is `None` if it lasts until the run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,12 +66,7 @@ impl Messenger {
 impl Unheard {
     /// Finds the outage that best explains the longest period at risk. Returns `None` if no outage overlaps it enough.
     pub(crate) fn of(trace: &Trace) -> Option<Unheard> {
-        let exposures = stretches(trace, |fact| match *fact {
-            Fact::ExposureBegan { group, pod, loss } => Some(((group, pod, loss), true)),
-            Fact::ExposureEnded { group, pod, loss } => Some(((group, pod, loss), false)),
-            _ => None,
-        });
-        let ((_, pod, _), exposure) = exposures.into_iter().max_by_key(|(_, stretch)| stretch.length(trace))?;
+        let (pod, exposure) = longest_exposure(trace)?;
         let host = pod.and_then(|pod| *trace.hosts.get(pod)?);
         let absences = stretches(trace, |fact| away(fact, host)).into_iter().filter_map(|(who, absence)| {
             let (back, shared) = (absence.to?, absence.shared_with(exposure, trace));
@@ -81,6 +78,19 @@ impl Unheard {
         });
         absences.max_by_key(|(weight, _)| *weight).map(|(_, absence)| Unheard { exposure, absence })
     }
+}
+
+/// The longest period at risk, and its pod. A stale connection-tracking entry repeats a period when client ports are
+/// reused, so of nearly equal periods this is the first.
+pub(crate) fn longest_exposure(trace: &Trace) -> Option<(Option<PodId>, Stretch)> {
+    let all = stretches(trace, |fact| match *fact {
+        Fact::ExposureBegan { group, pod, loss } => Some(((group, pod, loss), true)),
+        Fact::ExposureEnded { group, pod, loss } => Some(((group, pod, loss), false)),
+        _ => None,
+    });
+    let longest = all.iter().map(|(_, stretch)| stretch.length(trace)).max()?;
+    let nearly_equal = all.into_iter().filter(|(_, stretch)| stretch.length(trace) + SAME_LENGTH >= longest);
+    nearly_equal.min_by_key(|(_, stretch)| stretch.from).map(|((_, pod, _), stretch)| (pod, stretch))
 }
 
 /// Returns the component that this event makes unavailable (`true`) or available again, if it propagates the status of

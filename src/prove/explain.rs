@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::reference::reference;
 use crate::observe::trace::{Record, Trace};
-use crate::observe::unheard::Unheard;
+use crate::observe::unheard::{Unheard, longest_exposure};
 use crate::observe::{laws, tell};
 use crate::sim::Finished;
 use crate::sim::outcome::{LIMIT, Reason};
@@ -37,10 +37,15 @@ pub(super) fn lines(steps: &[Step]) -> Vec<String> {
 
 /// The causal chain of a violation. Empty if the run has no trace.
 pub fn steps(finished: &Finished, reason: &Reason) -> Vec<Step> {
-    let mut steps = beginning(finished, reason);
-    if let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) {
-        steps.extend(Unheard::of(trace).into_iter().flat_map(|unheard| meanwhile(trace, unheard)));
-    }
+    let Some(trace) = finished.trace.as_ref().filter(|_| reason.law == laws::NO_EXPOSURE) else {
+        return beginning(finished, reason);
+    };
+    // The first period at risk often lasts under a millisecond, and does not explain the total.
+    let mut steps = match longest_exposure(trace) {
+        Some((_, period)) => chain(trace, period.from),
+        None => beginning(finished, reason),
+    };
+    steps.extend(Unheard::of(trace).into_iter().flat_map(|unheard| meanwhile(trace, unheard)));
     steps
 }
 

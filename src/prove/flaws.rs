@@ -14,6 +14,7 @@ use super::risk::{Fix, Measure, Risk};
 use super::search::{self, Depth};
 use super::{Manner, progress};
 use crate::fault::FaultEntry;
+use crate::observe::harm::Downtime;
 use crate::observe::laws;
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, Watch};
@@ -66,9 +67,14 @@ fn problem_of(flaw: &Risk, problems: &[Problem], survey: &Survey<'_>) -> Option<
     let worst = || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.at_risk);
     let mut problem = problems.iter().find(is_named).or_else(worst)?.clone();
     let has = |causes: &[Cause]| problem.causes.iter().any(|cause| causes.contains(cause));
+    // A fault on a node that runs none of the workload's pods can make them unready only through their kubelets.
+    let is_stranded = flaw.control_plane
+        && problem.evidence.downtime.as_ref().is_some_and(Downtime::had_running_pod)
+        && problem.subject.workload().is_some_and(|app| !survey.plan.layout.group_allows(&survey.plan.spec, app, None));
     let main = match example.measure {
         Measure::Invariant if example.invariant == laws::ETCD_QUORUM => Some(Cause::NoSpareMember),
         Measure::Invariant => None,
+        _ if is_stranded => Some(Cause::StrandedKubelets),
         _ if has(&[Cause::SingleReplica, Cause::PdbBypassed]) => None,
         _ if flaw.control_plane && has(&[Cause::NoPreStop, Cause::ShortPreStop]) => Some(Cause::SlowEndpointUpdate),
         Measure::TotalOutage => Some(Cause::NoSpareReplica),
@@ -113,8 +119,8 @@ struct Tester<'a, 'w> {
     plan: &'a Scenario,
     ask: &'a Ask,
     work: &'a Work<'w>,
-    /// The flaws that remain, by `--set` arguments and fault kind. `None` if the scenario fails without faults.
-    results: BTreeMap<(Vec<String>, &'static str), Option<Vec<Risk>>>,
+    /// The flaws that remain, by `--set` arguments, fault kind and [`Risk::needs_sampling`]. `None` if the scenario fails without faults.
+    results: BTreeMap<(Vec<String>, &'static str, bool), Option<Vec<Risk>>>,
 }
 
 impl Tester<'_, '_> {
@@ -135,13 +141,18 @@ impl Tester<'_, '_> {
                 break;
             };
             changed = plan;
-            let key = (set.clone(), kind.entry.name);
+            let key = (set.clone(), kind.entry.name, flaw.needs_sampling);
             if !self.results.contains_key(&key) {
                 if self.results.len() == CANDIDATES_MAX {
                     break;
                 }
                 (self.work.progress)(progress::FIXES, self.results.len() as u64, 0);
-                let ask = Ask { laws: self.ask.laws.clone(), ..quick(vec![kind]) };
+                let ask = match flaw.needs_sampling {
+                    true => {
+                        Ask { faults: 1, kinds: vec![kind], statics: false, faults_per_hour: None, ..self.ask.clone() }
+                    }
+                    false => Ask { laws: self.ask.laws.clone(), ..quick(vec![kind]) },
+                };
                 let found = match flaws_only(&changed, &ask, self.work) {
                     Err(Failed::Broken { never_healthy: true, .. }) => None,
                     proof => Some(proof?).filter(is_enumerated).map(|proof| proof.risks.flaws),

@@ -350,6 +350,12 @@ fn instruction(change: &Needed, strategy: &str) -> String {
         }
         ["node_pool", pool, "count"] => format!("Node pool {pool}: scale it to {value} nodes before the upgrade."),
         ["cluster", "control_plane", "replicas"] => format!("Control plane: run {value} nodes before the upgrade."),
+        ["cluster", "control_plane", "load_balancer", "check"] => {
+            format!("API load balancer: use /{value} as the health check of the API servers.")
+        }
+        ["cluster", "control_plane", "load_balancer", "on_down"] => {
+            "API load balancer: close the open connections to an API server that is marked unhealthy.".to_owned()
+        }
         _ if change.field.is_empty() => format!("Set {} = {}, which {}.", change.path, change.value, change.about),
         _ => format!("Set {} = {} ({}), which {}.", change.path, change.value, change.field, change.about),
     }

@@ -49,6 +49,9 @@ pub struct Risk {
     pub(crate) example: Example,
     #[serde(skip)]
     pub(crate) control_plane: bool,
+    /// Whether only random seeds show it with the fault kind of its worst run. A fix must then be tested with them too.
+    #[serde(skip)]
+    pub(crate) needs_sampling: bool,
 }
 
 /// A change to the scenario that addresses the cause of a flaw.
@@ -59,7 +62,7 @@ pub struct Fix {
     pub description: String,
     /// The change as `--set` arguments. Empty if it was not tested.
     pub set: Vec<String>,
-    /// Whether the change removed the flaw at every injection point of the fault kind of the worst run.
+    /// Whether the flaw disappears with the change, in a proof with the fault kind of the worst run.
     pub tested: bool,
 }
 
@@ -209,7 +212,14 @@ impl StoredRisk {
 }
 
 impl Risks {
-    pub(super) fn new(found: &Violations, windows: Option<&Windows>, map: RiskMap, confidence: f64) -> Risks {
+    /// `enumerated` is the part of `found` that the enumerated injection points show.
+    pub(super) fn new(
+        found: &Violations,
+        enumerated: &Violations,
+        windows: Option<&Windows>,
+        map: RiskMap,
+        confidence: f64,
+    ) -> Risks {
         let mut risks = Risks { map, ..Risks::default() };
         let measured = |key: &Key| {
             let windows = windows.filter(|_| key.faults == 1)?;
@@ -226,7 +236,8 @@ impl Risks {
                 window: measured(&group.key),
             };
             let list = if groups[0].key.class == Class::Flaw { &mut risks.flaws } else { &mut risks.residual_risks };
-            list.push(Risk::new(id, groups[0], groups.iter().map(trigger).collect()));
+            let needs_sampling = enumerated.group(&groups[0].key).is_none();
+            list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect()) });
         }
         let Some(windows) = windows else { return risks };
         for (stratum, sampled) in &windows.strata {
@@ -327,6 +338,7 @@ impl Risk {
             fix: None,
             example: example.clone(),
             control_plane: key.control_plane,
+            needs_sampling: false,
         }
     }
 }

@@ -368,13 +368,13 @@ impl Search<'_, '_, '_> {
     fn risks(&self) -> Risks {
         let found = self.violations();
         // The plot shows the timeline of one seed, so it uses other seeds only for kinds that it would otherwise miss.
-        let mut marks =
-            self.crew.violations(|batch| batch.starts_with(STANDING) || batch.starts_with(SAMPLE_WHOLE)).marks;
-        let enumerated: BTreeSet<String> = marks.iter().map(|mark| mark.kind.clone()).collect();
-        marks.extend(found.marks.iter().filter(|mark| !enumerated.contains(&mark.kind)).cloned());
+        let enumerated = self.crew.violations(|batch| batch.starts_with(STANDING) || batch.starts_with(SAMPLE_WHOLE));
+        let plotted: BTreeSet<&String> = enumerated.marks.iter().map(|mark| &mark.kind).collect();
+        let sampled = found.marks.iter().filter(|mark| !plotted.contains(&mark.kind));
+        let marks = enumerated.marks.iter().chain(sampled).cloned().collect();
         let kinds = self.targets().iter().map(|aimed| (aimed[0].kind.entry.name, aimed.len() as u64)).collect();
         let map = RiskMap { kinds, marks, end: self.during.unwrap_or_default().1, ..self.map.clone() };
-        let mut risks = Risks::new(&found, self.windows.as_ref(), map, self.ask.confidence);
+        let mut risks = Risks::new(&found, &enumerated, self.windows.as_ref(), map, self.ask.confidence);
         risks.assume(self.ask.faults_per_hour.map(FailureRate::FaultsPerHour).unwrap_or_default());
         risks
     }

@@ -116,3 +116,13 @@ fn advice_with_one_fault_adds_control_plane_nodes() {
     let changes: Vec<_> = advice.changes.iter().map(|change| (&*change.path, &*change.value)).collect();
     assert_eq!((advice.verdict, changes), (Verdict::Holds, vec![("cluster.control_plane.replicas", "5")]));
 }
+
+#[test]
+fn kubelets_on_a_failed_api_server_are_a_flaw_of_the_load_balancer_and_not_of_the_replica_count() {
+    let plan = tolerant("kubeadm", &["cluster.control_plane.load_balancer='elb-classic'"]);
+    let proof = proved(&plan, &Ask { bound: 0.01, ..asked("etcd-corrupt-data") });
+    let flaw = &proof.risks.flaws[0];
+    assert_eq!((&*flaw.id, flaw.cause), ("total-outage/web/control-plane", Some("stranded-kubelets")));
+    let fix = flaw.fix.as_ref().unwrap();
+    assert!(fix.tested && fix.set.iter().all(|set| set.contains("control_plane.load_balancer")), "{fix:?}");
+}

@@ -39,6 +39,7 @@ pub(crate) enum Cause {
     BadVersion,
     NoSpareReplica,
     SlowEndpointUpdate,
+    StrandedKubelets,
     SlowRecovery,
     NoSpareMember,
     QuorumLost,
@@ -104,6 +105,7 @@ describe! {
     BadVersion "bad-version" "Pods of the new version return errors."
     NoSpareReplica "no-spare-replica" "Drains leave so few pods, or so few nodes with pods, that one fault stops all."
     SlowEndpointUpdate "slow-endpoint-update" "A fault delays endpoint updates beyond a drained pod's preStop hook."
+    StrandedKubelets "stranded-kubelets" "Kubelets stay connected to a failed API server, so their pods become unready."
     SlowRecovery "slow-recovery" "The upgrade delays the detection of a fault, or the recovery from it."
     NoSpareMember "no-spare-member" "While a control-plane node is upgraded, etcd cannot tolerate another failure."
     QuorumLost "quorum-lost" "Without quorum, etcd commits no writes: no pod is scheduled and no endpoint changes."

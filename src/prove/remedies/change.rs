@@ -146,6 +146,18 @@ pub(crate) const CONTROL_PLANE_NODES: Setting = Setting {
     cost: "more control-plane nodes to run",
     field: "",
 };
+pub(crate) const API_HEALTH_CHECK: Setting = Setting {
+    key: "control_plane.load_balancer.check",
+    effect: "takes an API server out of rotation when it cannot reach etcd or is shutting down",
+    cost: "the load balancer must be able to make HTTPS health checks",
+    field: "",
+};
+pub(crate) const API_ON_DOWN: Setting = Setting {
+    key: "control_plane.load_balancer.on_down",
+    effect: "makes the clients of an unhealthy API server reconnect to another one",
+    cost: "a health check that fails by mistake also interrupts their watches",
+    field: "",
+};
 
 /// The settings that advice can change in an `[app.NAME]` table.
 pub(crate) const OF_WORKLOADS: [Setting; 15] = [

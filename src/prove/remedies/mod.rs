@@ -130,6 +130,7 @@ impl Survey<'_> {
                 .or_any(self.tuning(Tuning::Pace)),
             Cause::NoSpareReplica => self.spare_replica(app),
             Cause::SlowEndpointUpdate => self.longer_sleep(app),
+            Cause::StrandedKubelets => self.api_failover(),
             Cause::SlowRecovery => self.faster_recovery(app),
             Cause::NoSpareMember => self.spare_member(),
             Cause::PdbOverlap

@@ -5,7 +5,7 @@ use super::cluster::Tuning;
 use super::{Remedy, Survey};
 use crate::base::Span;
 use crate::world::ids::AppId;
-use crate::world::spec::Spread;
+use crate::world::spec::{HealthCheck, OnDown, Spread};
 
 /// The fewest etcd members that keep quorum if one is being upgraded and another fails.
 const CONTROL_PLANE_NODES: u32 = 5;
@@ -50,6 +50,20 @@ impl Survey<'_> {
             .or_any(self.tuning(Tuning::ControlPlanePace))
             .or_any(self.tuning(Tuning::Pace))
             .or(self.one_more_replica(app))
+    }
+
+    /// For kubelets that miss their heartbeats because they stay connected to a failed API server.
+    pub(super) fn api_failover(&self) -> Remedy {
+        let plane = &self.plan.spec.control_plane;
+        if plane.managed {
+            return Remedy::manual("none, because the provider runs the API load balancer. Retry in clients");
+        }
+        let check =
+            change::API_HEALTH_CHECK.change("cluster", "\"readyz\"", "/readyz as the API load balancer's health check");
+        let cut = change::API_ON_DOWN.change("cluster", "\"cut\"", "closing connections to unhealthy API servers");
+        Remedy::manual("make the API load balancer check /readyz often, and close connections to unhealthy API servers")
+            .standard((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
+            .standard((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
     }
 
     /// Raises the control plane to five nodes. `None` if it has that many already or is managed.

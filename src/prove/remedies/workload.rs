@@ -31,6 +31,12 @@ fn whole_seconds(span: Span) -> u64 {
     span.as_nanos().div_ceil(Span::secs(1).as_nanos())
 }
 
+/// A duration as an attribute, such as `a 60 s` or `an 80 s`.
+fn with_article(seconds: u64) -> String {
+    let starts_with_vowel = matches!(seconds, 8 | 11 | 18 | 80..=89 | 800..=899);
+    format!("{} {seconds} s", if starts_with_vowel { "an" } else { "a" })
+}
+
 fn worst(dist: &Dist) -> Span {
     dist.max().unwrap_or_else(|| dist.quantile(WORST_CASE))
 }
@@ -197,7 +203,7 @@ impl Survey<'_> {
         let new = seconds.max(old);
         let needed_grace = new + grace.saturating_sub(old).clamp(*SHUTDOWN_S.start(), *SHUTDOWN_S.end());
         let timed = |setting, seconds: u64, noun| {
-            self.set(app, setting, format!("\"{seconds}s\""), format!("a {seconds} s {noun}"))
+            self.set(app, setting, format!("\"{seconds}s\""), format!("{} {noun}", with_article(seconds)))
         };
         let mut changes = Vec::new();
         // If the sidecar stops first, `spec.pre_stop` is the sidecar's hook rather than the application's.
@@ -244,7 +250,8 @@ impl Survey<'_> {
     pub(super) fn graceful_shutdown(&self, app: AppId) -> Remedy {
         let spec = self.app(app);
         let grace = whole_seconds(spec.pre_stop + worst(&spec.latency)) + SHUTDOWN_S.end();
-        let longer = self.set(app, change::GRACE, format!("\"{grace}s\""), format!("a {grace} s grace period"));
+        let longer =
+            self.set(app, change::GRACE, format!("\"{grace}s\""), format!("{} grace period", with_article(grace)));
         Remedy::manual("make clients reconnect and retry, because a terminating pod must close its connections")
             .standard(self.protections(app))
             .or(self.draining(app))
