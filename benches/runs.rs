@@ -2,10 +2,12 @@
 //!
 //! `cargo bench --bench runs`. Figures are for this machine; the exact counts of events stand in `tests/model/cost.rs`.
 
+mod micro;
+
 use std::hint::black_box;
 use std::path::PathBuf;
 
-use criterion::{Criterion, Throughput};
+use micro::time;
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::{self, Watch};
 use rollproof::strategy::CATALOG;
@@ -14,45 +16,26 @@ use rollproof::strategy::CATALOG;
 const SEEDS: u64 = 1_000;
 
 fn main() {
-    let mut criterion = Criterion::default().configure_from_args();
     let book = load("book-ch18");
-    let mut seed = 0;
-    criterion.bench_function("run/book-ch18", |bencher| {
-        bencher.iter(|| {
-            seed += 1;
-            sim::run(black_box(&book), seed, Watch::default()).map(|finished| finished.outcome.events)
-        });
-    });
-    let mut group = criterion.benchmark_group("sweep/book-ch18");
-    group.sample_size(10).throughput(Throughput::Elements(SEEDS));
+    time_seeds("run/book-ch18", &book);
     for jobs in [1, 2] {
-        group.bench_function(format!("{jobs} threads"), |bencher| {
-            bencher.iter(|| sim::sweep(black_box(&book), 1..1 + SEEDS, jobs).map(|sweep| sweep.digest));
-        });
+        let sweep = || sim::sweep(black_box(&book), 1..1 + SEEDS, jobs).map(|sweep| sweep.digest);
+        time(&format!("sweep/book-ch18/{SEEDS} seeds/{jobs} threads"), sweep);
     }
-    group.finish();
     // No strategy may make the book's upgrade slower than 3 ms of one core.
-    let mut group = criterion.benchmark_group("strategy");
-    group.sample_size(20);
     for name in CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| *name != "plan") {
-        let book = load_with("book-ch18", Some(name));
-        let mut seed = 0;
-        group.bench_function(name, |bencher| {
-            bencher.iter(|| {
-                seed += 1;
-                sim::run(black_box(&book), seed, Watch::default()).map(|finished| finished.outcome.events)
-            });
-        });
+        time_seeds(&format!("strategy/{name}"), &load_with("book-ch18", Some(name)));
     }
-    group.finish();
-    let fleet = load("perf/roll-500");
-    let mut group = criterion.benchmark_group("run");
-    group.sample_size(10);
-    group.bench_function("roll-500", |bencher| {
-        bencher.iter(|| sim::run(black_box(&fleet), 1, Watch::default()).map(|finished| finished.outcome.events));
+    time_seeds("run/roll-500", &load("perf/roll-500"));
+}
+
+/// Times single runs, each with a new seed.
+fn time_seeds(name: &str, scenario: &Scenario) {
+    let mut seed = 0;
+    time(name, || {
+        seed += 1;
+        sim::run(black_box(scenario), seed, Watch::default()).map(|finished| finished.outcome.events)
     });
-    group.finish();
-    criterion.final_summary();
 }
 
 /// A shipped scenario.

@@ -58,8 +58,15 @@
 //! - `cli` (default): the `rollproof` command, text reports, charts and export formats.
 //! - `proptest`: scenario generators and the `check!` macro for property tests.
 
+// `cli` names the library by the paths that other programs use.
+#[cfg(any(test, feature = "cli"))]
+extern crate self as rollproof;
+
 pub mod api;
 pub mod base;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod cli;
 pub mod config;
 pub mod engine;
 pub mod fault;

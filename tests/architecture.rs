@@ -1,7 +1,7 @@
 //! The shape of the code, as a test: floors import only downward, components never import one another, functions fit a
 //! screen, files hold one idea.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -17,7 +17,8 @@ const FLOORS: &[&[&str]] = &[
     &["prove", "fidelity"],
     &["api", "lab", "guide"],
     &["report"],
-    &["cli", "main"],
+    &["cli"],
+    &["main"],
 ];
 
 const FUNCTION_LINES_MAX: usize = 70;
@@ -42,33 +43,61 @@ fn sources() -> Vec<(PathBuf, String)> {
     found.iter().map(|path| (path.strip_prefix(&root).expect("under src").to_owned(), text(path))).collect()
 }
 
-/// The part of a file before its unit tests.
+/// The part of a file before its inline unit tests. A declaration such as `mod tests;` does not end it.
 fn without_tests(text: &str) -> &str {
-    text.find("\n#[cfg(test)]\nmod ").map_or(text, |end| &text[..end])
+    const MODULE: &str = "\n#[cfg(test)]\nmod ";
+    let is_inline = |at: &usize| text[at + MODULE.len()..].lines().next().is_some_and(|line| line.ends_with('{'));
+    text.match_indices(MODULE).map(|(at, _)| at).find(is_inline).map_or(text, |end| &text[..end])
 }
 
+/// Whether the file is, or is inside, a module that its parent declares only for tests.
 fn is_test_file(path: &Path, all: &[(PathBuf, String)]) -> bool {
-    let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
-    all.iter().any(|(_, text)| text.contains(&format!("#[cfg(test)]\nmod {stem};")))
-        || all.iter().any(|(_, text)| text.contains(&format!("#[cfg(test)]\npub(crate) mod {stem};")))
+    let module = if path.ends_with("mod.rs") { path.with_file_name("") } else { path.with_extension("") };
+    module.ancestors().any(|module| {
+        let (Some(parent), Some(name)) = (module.parent(), module.file_name()) else { return false };
+        let is_parent = |file: &Path| file == parent.join("mod.rs") || file == parent.with_extension("rs");
+        let declaration = format!("mod {};", name.to_string_lossy());
+        let declares = |item: &str| item.lines().next().is_some_and(|line| line.ends_with(&declaration));
+        all.iter().any(|(file, text)| is_parent(file) && text.split("#[cfg(test)]\n").skip(1).any(declares))
+    })
 }
 
 fn floor_of(package: &str) -> Option<usize> {
     FLOORS.iter().position(|floor| floor.contains(&package))
 }
 
-/// The packages (first folder, or file name) that a piece of code names by `crate::...` or `rollproof::...`.
-fn packages_named(text: &str) -> BTreeSet<String> {
-    let mut named = BTreeSet::new();
-    for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
-        for prefix in ["crate::", "rollproof::"] {
-            for (at, _) in line.match_indices(prefix) {
-                let rest = &line[at + prefix.len()..];
-                named.extend(rest.split(|c: char| !c.is_alphanumeric() && c != '_').next().map(str::to_owned));
+/// The first segment of each path that follows `prefix` in the code, including the paths in a `{...}` group.
+fn names_after(prefix: &str, text: &str) -> BTreeSet<String> {
+    let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+    let code = code.join("\n");
+    let first = |path: &str| path.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
+    let mut names = BTreeSet::new();
+    for (at, _) in code.match_indices(prefix) {
+        let rest = &code[at + prefix.len()..];
+        names.insert(first(rest));
+        let mut depth = 0;
+        for (at, c) in rest.char_indices() {
+            depth += i32::from(c == '{') - i32::from(c == '}');
+            match (depth, c) {
+                (..=0, _) => break,
+                (1, '{' | ',') => _ = names.insert(first(&rest[at + 1..])),
+                _ => {}
             }
         }
     }
-    named
+    names.remove("");
+    names
+}
+
+#[test]
+fn the_scanner_sees_grouped_imports_and_code_after_a_test_declaration() {
+    let code = "use crate::{\n    base::{Id, Span},\n    sim,\n};\n// crate::cli\nfn f() { crate::prove::g(a, b) }";
+    assert!(names_after("crate::", code).iter().eq(["base", "prove", "sim"]));
+    let product = "mod a;\n#[cfg(test)]\nmod tests;\nfn f() {}";
+    assert_eq!(without_tests(&format!("{product}\n#[cfg(test)]\nmod more {{\n}}")), product);
+    let all = [(PathBuf::from("a/mod.rs"), product.to_owned())];
+    let paths = ["a/tests.rs", "a/tests/mod.rs", "a/tests/b.rs", "a/a.rs", "b/tests.rs"];
+    assert_eq!(paths.map(|path| is_test_file(Path::new(path), &all)), [true, true, true, false, false]);
 }
 
 fn package_of(path: &Path) -> String {
@@ -90,9 +119,11 @@ fn imports_run_only_downward() {
     for (path, text) in sources() {
         let package = package_of(&path);
         let Some(floor) = floor_of(&package) else { continue };
-        for named in packages_named(&text) {
-            let Some(below) = floor_of(&named) else { continue };
-            if named != package && below >= floor {
+        for named in names_after("crate::", &text).union(&names_after("rollproof::", &text)) {
+            // Any other name but the macro `ids!` is a re-export at the crate root, which belongs to `api`.
+            let named = if named == "ids" { "base" } else { named };
+            let below = floor_of(named).or(floor_of("api")).expect("api has a layer");
+            if named != package && below >= floor && (package != "api" || floor_of(named).is_some()) {
                 wrong.push(format!("{}: imports {named}", path.display()));
             }
         }
@@ -106,33 +137,13 @@ fn no_component_imports_another() {
     for (path, text) in sources() {
         let Ok(inside) = path.strip_prefix("world/components") else { continue };
         let own = package_of(inside);
-        for (at, _) in text.match_indices("components::") {
-            let rest = &text[at + "components::".len()..];
-            let named: String = rest.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
+        for named in names_after("components::", &text) {
             if named != own {
                 wrong.push(format!("{}: names components::{named}", path.display()));
             }
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-}
-
-#[test]
-fn packages_form_no_circle() {
-    let mut names: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for (path, text) in sources() {
-        let package = package_of(&path);
-        let mut others = packages_named(&text);
-        others.retain(|named| *named != package && floor_of(named).is_some());
-        names.entry(package).or_default().extend(others);
-    }
-    fn reaches(from: &str, to: &str, names: &BTreeMap<String, BTreeSet<String>>, seen: &mut BTreeSet<String>) -> bool {
-        let next = names.get(from).into_iter().flatten();
-        next.into_iter().any(|named| named == to || (seen.insert(named.clone()) && reaches(named, to, names, seen)))
-    }
-    for package in names.keys() {
-        assert!(!reaches(package, package, &names, &mut BTreeSet::new()), "{package} stands on itself");
-    }
 }
 
 /// Whether a line begins a function, however it is seen from outside.

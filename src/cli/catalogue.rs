@@ -16,7 +16,7 @@ use super::exit::{Exit, Failure};
 use super::scenarios;
 use super::terminal::Terminal;
 
-/// What each strategy does that its neighbours do not, as runs show it; `tests/strategies` writes and checks it.
+/// What each strategy does that its neighbours do not, as runs show it; `tests/model/strategies` writes and checks it.
 const DIFFERENCES: &str = include_str!("../strategy/differences.md");
 
 /// A kind of things, its name and its members.

@@ -63,15 +63,17 @@ impl<T> Joined<T> {
         Ok((first.clone(), others))
     }
 
-    /// The shards' results for this request. The results of an older model are dropped, so that the work is done again.
+    /// The shards' results for this request. The results of an earlier release are dropped and computed again.
     pub(crate) fn found(self, question: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
         if self.question == question {
             return Ok(self.found);
         }
-        if let Some(model) = older_model(&self.question, question) {
+        if let Some(Release { model, program }) = earlier_release(&self.question, question) {
+            let program = program.map(|number| number.to_string()).join(".");
             terminal.note(&format!(
-                "note: the shards were run with model version {model}, which version {MODEL_VERSION} corrects; all of \
-                 their runs are repeated here"
+                "note: the shards were run by rollproof {program} with model version {model}, and this is {} with \
+                 model version {MODEL_VERSION}; all of their runs are repeated here",
+                env!("CARGO_PKG_VERSION")
             ));
             return Ok(BTreeMap::new());
         }
@@ -84,14 +86,25 @@ impl<T> Joined<T> {
     }
 }
 
-/// The model version of a stored request, if it is older than this program's and nothing else differs.
-fn older_model(stored: &str, current: &str) -> Option<u32> {
+/// The versions that a stored request records.
+#[derive(PartialEq, PartialOrd)]
+struct Release {
+    model: u32,
+    /// Major, minor and patch version.
+    program: [u32; 3],
+}
+
+/// The release that wrote a stored request, if it is earlier than this one and nothing else differs.
+fn earlier_release(stored: &str, current: &str) -> Option<Release> {
     let split = |request: &str| {
         let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;
-        Some((fields.remove("model")?.as_str()?.parse::<u32>().ok()?, fields))
+        let model = fields.remove("model")?.as_str()?.parse().ok()?;
+        let program = fields.remove("program")?;
+        let mut numbers = program.as_str()?.split(['.', '-']).map(|number| number.parse().ok());
+        Some((Release { model, program: [numbers.next()??, numbers.next()??, numbers.next()??] }, fields))
     };
-    let ((model, request), (own_model, own_request)) = (split(stored)?, split(current)?);
-    (model < own_model && request == own_request).then_some(model)
+    let ((release, request), (own_release, own_request)) = (split(stored)?, split(current)?);
+    (release < own_release && request == own_request).then_some(release)
 }
 
 /// Joins the parts, and goes on with what they have found.

@@ -49,7 +49,7 @@ use exit::{Exit, Failure};
 use terminal::Terminal;
 
 /// Reads the arguments, does what they ask for, and says how it ended.
-pub(crate) fn main() -> ExitCode {
+pub fn main() -> ExitCode {
     let Parsed { args, scenario_variables } = match args::parse() {
         Ok(parsed) => parsed,
         Err(error) => return usage(&error).into(),

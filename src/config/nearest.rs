@@ -8,50 +8,26 @@
 pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     /// Longer names are skipped, to bound the work.
     const LONGEST: usize = 64;
-    let wanted = plain(name);
-    if wanted.len() > LONGEST {
+    let (wanted, length) = (plain(name), name.chars().count());
+    if length > LONGEST {
         return None;
     }
-    let mut best: Option<(usize, &str)> = None;
-    for candidate in candidates {
-        let offered = plain(candidate);
-        let allowed = (wanted.len().max(offered.len()) / 3).max(1);
-        if offered.len() > LONGEST || wanted.len().abs_diff(offered.len()) > allowed {
-            continue;
+    let edits_if_close = |candidate: &str| {
+        let candidate_length = candidate.chars().count();
+        let longer = length.max(candidate_length);
+        let allowed = (longer / 3).max(1);
+        if longer > LONGEST || length.abs_diff(candidate_length) > allowed {
+            return None;
         }
-        let edits = distance(&wanted, &offered);
         // Require some overlap: any single letter is one edit away from any other.
-        let close = edits <= allowed && edits < wanted.len().max(offered.len());
-        if close && best.is_none_or(|(fewest, _)| edits < fewest) {
-            best = Some((edits, candidate));
-        }
-    }
-    best.map(|(_, candidate)| candidate)
+        Some(strsim::osa_distance(&wanted, &plain(candidate))).filter(|edits| *edits <= allowed && *edits < longer)
+    };
+    let close = candidates.into_iter().filter_map(|candidate| Some((edits_if_close(candidate)?, candidate)));
+    close.min_by_key(|(edits, _)| *edits).map(|(_, candidate)| candidate)
 }
 
-fn plain(name: &str) -> Vec<char> {
-    name.chars().map(|c| if c == '-' { '_' } else { c.to_ascii_lowercase() }).collect()
-}
-
-/// Returns the edit distance from `a` to `b`, editing each position at most once (optimal string alignment, a
-/// restricted Damerau-Levenshtein distance).
-fn distance(a: &[char], b: &[char]) -> usize {
-    let mut before: Vec<usize> = Vec::new();
-    let mut last: Vec<usize> = (0..=b.len()).collect();
-    for (i, &x) in a.iter().enumerate() {
-        let mut row = Vec::with_capacity(b.len() + 1);
-        row.push(i + 1);
-        for (j, &y) in b.iter().enumerate() {
-            let changed = last[j] + usize::from(x != y);
-            let mut edits = changed.min(last[j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && x == b[j - 1] && a[i - 1] == y {
-                edits = edits.min(before[j - 1] + 1);
-            }
-            row.push(edits);
-        }
-        before = std::mem::replace(&mut last, row);
-    }
-    last[b.len()]
+fn plain(name: &str) -> String {
+    name.to_ascii_lowercase().replace('-', "_")
 }
 
 #[cfg(test)]
@@ -77,7 +53,6 @@ mod tests {
 
     #[test]
     fn two_swapped_letters_are_one_edit() {
-        let (a, b): (Vec<char>, Vec<char>) = ("abcd".chars().collect(), "abdc".chars().collect());
-        assert_eq!(distance(&a, &b), 1);
+        assert_eq!(nearest("abcd", ["abdc"]), Some("abdc"), "names of four letters may differ by one edit");
     }
 }

@@ -205,8 +205,8 @@ impl Draw {
 mod tests {
     use std::collections::BTreeMap;
 
+    use rand::SeedableRng;
     use rand_chacha::ChaCha8Rng;
-    use rand_chacha::rand_core::SeedableRng;
     use rand_distr::Distribution;
 
     use super::*;

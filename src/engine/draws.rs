@@ -4,10 +4,11 @@
 //! key, the entity's name and the decision's ordinal to a 128-bit block. A decision's first value is the first word of
 //! its block; further values come from a SplitMix64 stream seeded with the second word.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
+use rand::{Rng, RngExt, SeedableRng, TryRng};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::philox;
 use crate::base::{Name, Ratio, Span, name::mix};
@@ -32,6 +33,23 @@ pub struct Draws {
 type Key = [u64; 2];
 
 /// A short stream of random values for a single decision, determined by the seed and the decision's key.
+///
+/// It implements [`rand::Rng`], so a custom strategy or fault can use the samplers of `rand` and `rand_distr`. Their
+/// results may change with those crates' versions, whereas the methods below never change.
+///
+/// ```
+/// use rand::seq::SliceRandom;
+/// use rollproof::base::Name;
+/// use rollproof::engine::Draws;
+///
+/// let shuffled = |seed| {
+///     let mut nodes: Vec<u32> = (0..20).collect();
+///     nodes.shuffle(&mut Draws::new(seed, 1).at(0, Name::new("drain order"), 0));
+///     nodes
+/// };
+/// assert_eq!(shuffled(1), shuffled(1));
+/// assert_ne!(shuffled(1), shuffled(2));
+/// ```
 #[derive(Clone, Copy, Debug)]
 pub struct Draw {
     block: [u64; 2],
@@ -112,13 +130,13 @@ impl Draw {
     /// Returns a uniformly distributed float in `[0, 1)` with 53 random bits.
     #[inline]
     pub fn unit(&mut self) -> f64 {
-        (self.bits() >> 11) as f64 / (1_u64 << 53) as f64
+        self.random()
     }
 
     /// Returns a uniformly distributed float in the open interval `(0, 1)` with 52 random bits.
     #[inline]
     pub fn open_unit(&mut self) -> f64 {
-        ((self.bits() >> 12) as f64 + 0.5) / (1_u64 << 52) as f64
+        self.sample(rand::distr::Open01)
     }
 
     /// Returns a uniformly distributed duration in `[0, limit)` with nanosecond resolution, or zero if `limit` is zero.
@@ -145,9 +163,47 @@ impl Draw {
     }
 }
 
+impl TryRng for Draw {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        Ok((self.bits() >> 32) as u32)
+    }
+
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        Ok(self.bits())
+    }
+
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
+        rand::rand_core::utils::fill_bytes_via_next_word(bytes, || self.try_next_u64())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Every run would change if a new version of `rand` converted bits to floats differently.
+    #[test]
+    fn floats_are_the_high_bits_of_one_word() {
+        let mut draw = Draws::new(7, 1).at(0, Name(1), 2);
+        let mut same = draw;
+        for _ in 0..1000 {
+            assert_eq!(draw.unit(), (same.bits() >> 11) as f64 / (1_u64 << 53) as f64);
+            assert_eq!(draw.open_unit(), ((same.bits() >> 12) as f64 + 0.5) / (1_u64 << 52) as f64);
+        }
+    }
+
+    #[test]
+    fn the_rng_trait_yields_the_same_stream_as_bits() {
+        let mut draw = Draws::new(7, 1).at(0, Name(1), 2);
+        let mut rng = draw;
+        assert_eq!(rng.next_u64(), draw.bits());
+        assert_eq!(u64::from(rng.next_u32()), draw.bits() >> 32);
+        let mut bytes = [0; 11];
+        rng.fill_bytes(&mut bytes);
+        assert_eq!(bytes, [draw.bits().to_le_bytes(), draw.bits().to_le_bytes()].concat()[..11]);
+    }
 
     #[test]
     fn values_are_the_same_for_ever() {

@@ -11,7 +11,6 @@ use plotters::style::text_anchor::{HPos, Pos, VPos};
 use plotters::style::{FontDesc, FontFamily, register_font};
 
 use super::palette::{Ink, PAPER};
-use super::png;
 use super::safe::drawable;
 
 /// A drawing could not be made. With fonts inside the program and memory as the target this is a defect.
@@ -157,7 +156,7 @@ impl Canvas {
         let mut pixels = vec![0; width as usize * height as usize * 3];
         let backend = BitMapBackend::with_buffer(&mut pixels, (width, height));
         self.draw(backend.into_drawing_area(), DROP)?;
-        Ok(png::encode(&pixels, width, height))
+        encode_png(&pixels, width, height).map_err(|error| DrawError(error.to_string()))
     }
 
     fn size(&self) -> (u32, u32) {
@@ -256,6 +255,20 @@ fn color(ink: Ink) -> RGBAColor {
     RGBAColor(r, g, b, f64::from(ink.opacity) / 100.0)
 }
 
+/// Encodes 8-bit RGB pixels, given row by row.
+fn encode_png(pixels: &[u8], width: u32, height: u32) -> Result<Vec<u8>, png::EncodingError> {
+    let mut file = Vec::new();
+    let mut encoder = png::Encoder::new(&mut file, width, height);
+    encoder.set_color(png::ColorType::Rgb);
+    // Charts are mostly flat colour. Trying other filters or higher levels takes longer than simulating a small run.
+    encoder.set_deflate_compression(png::DeflateCompression::Level(2));
+    encoder.set_filter(png::Filter::Up);
+    let mut writer = encoder.write_header()?;
+    writer.write_image_data(pixels)?;
+    writer.finish()?;
+    Ok(file)
+}
+
 fn failed<E: std::error::Error + Send + Sync>(error: DrawingAreaErrorKind<E>) -> DrawError {
     DrawError(error.to_string())
 }
@@ -292,5 +305,18 @@ mod tests {
         let cut = cut_to(&"workers-".repeat(1000), 100, 12, false);
         assert!(cut.ends_with('…') && text_width(&cut, 12, false) <= 100, "{cut}");
         assert_eq!(cut_to("web", 100, 12, false), "web");
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn an_encoded_png_decodes_to_the_same_pixels(
+            rows in proptest::collection::vec(proptest::array::uniform12(proptest::num::u8::ANY), 1..20),
+        ) {
+            let pixels = rows.concat();
+            let file = encode_png(&pixels, 4, rows.len() as u32)?;
+            let mut decoded = vec![0; pixels.len()];
+            let frame = png::Decoder::new(std::io::Cursor::new(file)).read_info()?.next_frame(&mut decoded)?;
+            proptest::prop_assert_eq!((frame.width, frame.color_type, decoded), (4, png::ColorType::Rgb, pixels));
+        }
     }
 }

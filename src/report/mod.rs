@@ -103,8 +103,6 @@ mod palette;
 #[cfg(feature = "cli")]
 mod panels;
 #[cfg(feature = "cli")]
-mod png;
-#[cfg(feature = "cli")]
 mod probed;
 #[cfg(feature = "cli")]
 mod reasons;

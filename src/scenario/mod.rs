@@ -41,6 +41,9 @@ mod role;
 mod rollout;
 mod rollout_records;
 mod schema;
+#[cfg(test)]
+#[path = "../../tests/common/schema.rs"]
+mod schema_checker;
 mod section;
 mod service_balancer_records;
 pub mod shipped;

@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
+use super::schema_checker::mismatch;
 use super::*;
 use crate::base::{Span, Version};
 use crate::engine::Dist;
@@ -270,137 +271,5 @@ fn the_schema_flags_misspelt_keys_and_wrong_values_wherever_they_stand() {
     ] {
         assert!(text.contains(good), "{good}");
         assert_ne!(mismatch(&schema, &schema, &as_json(&text.replacen(good, bad, 1))), None, "{bad}");
-    }
-}
-
-/// What editors show, whose checker is the same.
-#[test]
-fn the_schema_names_the_wrong_key_where_a_name_decides_which_there_are() {
-    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
-    let told = |table: &str| -> Vec<String> {
-        let text = format!("schema = 1\ncluster.version = {{ from = '1.14.10', to = '1.15.7' }}\n{table}");
-        schema.iter_errors(&as_json(&text)).map(|error| format!("{}: {error}", error.instance_path())).collect()
-    };
-    let strategy = "strategy.name = 'kops'\n";
-    for (table, place, wrong) in [
-        ("strategy = { name = 'kops', max_surgee = 1 }", "/strategy", "'max_surgee' was unexpected"),
-        ("strategy = { name = 'kops', max_surge = true }", "/strategy/max_surge", "true is not valid"),
-        ("strategy.name = 'kosp'", "/strategy/name", "\"kosp\" is not one of"),
-        (&format!("{strategy}app.web.readiness = {{ perod = '2s' }}"), "/app/web/readiness", "'perod' was unexpected"),
-        (&format!("{strategy}app.web.readiness = 'non'"), "/app/web/readiness", "\"non\" is not one of"),
-        (&format!("{strategy}app.web.pdb = {{ max_unavailabel = 1 }}"), "/app/web/pdb", "'max_unavailabel' was"),
-        (&format!("{strategy}app.web.rollout = {{ max_surg = 1 }}"), "/app/web/rollout", "'max_surg' was unexpected"),
-        (
-            &format!("{strategy}app.web = {{ kind = 'StatefulSet', rollout.max_surge = 1 }}"),
-            "/app/web/rollout",
-            "'max_surge' was",
-        ),
-        (
-            &format!("{strategy}app.web = {{ kind = 'DaemonSet', rollout.partition = 1 }}"),
-            "/app/web/rollout",
-            "'partition' was",
-        ),
-        (&format!("{strategy}actor = [{{ name = 'descheduler', evry = '5m' }}]"), "/actor/0", "'evry' was unexpected"),
-        (&format!("{strategy}fault = [{{ kind = 'api-cut', att = '5m' }}]"), "/fault/0", "'att' was unexpected"),
-    ] {
-        let told = told(table);
-        assert!(told.iter().any(|one| one.starts_with(&format!("{place}: ")) && one.contains(wrong)), "{told:?}");
-    }
-    assert_eq!(told("strategy = { name = 'kops', max_surgee = 1 }").len(), 1, "and nothing else is said");
-    let daemon = format!("{strategy}app.web = {{ kind = 'DaemonSet', rollout.max_unavailable = 1 }}");
-    assert_eq!(told(&daemon), Vec::<String>::new());
-}
-
-#[test]
-fn the_schema_takes_versions_as_the_reader_does() {
-    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
-    for to in ["1.15.7", "1.15", "v1.15.7", "1.15.7-eks-113cf36", "v1.15.7+k3s1", "1", "1.15.x", "latest", ""] {
-        let text = format!("schema = 1\ncluster.version = {{ from = '1.14.10', to = '{to}' }}\nstrategy.name = 'kops'");
-        assert_eq!(schema.is_valid(&as_json(&text)), to.parse::<Version>().is_ok(), "{to}");
-    }
-}
-
-/// What of the value the schema forbids, for the keywords of draft-07 that ours uses; `root` is the whole schema.
-fn mismatch(root: &Json, schema: &Json, value: &Json) -> Option<String> {
-    let fields = schema.as_object()?;
-    fields.iter().find_map(|(keyword, wanted)| {
-        let fails = match (keyword.as_str(), wanted) {
-            ("description" | "default" | "title" | "$schema", _) => None,
-            ("properties", Json::Object(known)) => {
-                known.iter().find_map(|(key, schema)| mismatch(root, schema, value.get(key)?))
-            }
-            ("type", Json::Array(any)) => any.iter().all(|one| !has_type(one, value)).then_some(String::new()),
-            ("type", wanted) => (!has_type(wanted, value)).then_some(String::new()),
-            ("const", wanted) => (value != wanted).then_some(String::new()),
-            ("enum", Json::Array(all)) => (!all.contains(value)).then_some(String::new()),
-            ("minimum", wanted) => (value.as_f64() < wanted.as_f64()).then_some(String::new()),
-            ("maximum", wanted) => (value.as_f64() > wanted.as_f64()).then_some(String::new()),
-            ("pattern", wanted) => (!matches_pattern(wanted.as_str()?, value.as_str()?)).then_some(String::new()),
-            ("items", wanted) => value.as_array()?.iter().find_map(|item| mismatch(root, wanted, item)),
-            ("minItems", wanted) => (value.as_array()?.len() < wanted.as_u64()? as usize).then_some(String::new()),
-            ("maxItems", wanted) => (value.as_array()?.len() > wanted.as_u64()? as usize).then_some(String::new()),
-            ("minProperties", wanted) => {
-                (value.as_object()?.len() < wanted.as_u64()? as usize).then_some(String::new())
-            }
-            ("maxProperties", wanted) => {
-                (value.as_object()?.len() > wanted.as_u64()? as usize).then_some(String::new())
-            }
-            ("required", Json::Array(keys)) => keys
-                .iter()
-                .find(|key| value.is_object() && value.get(key.as_str().unwrap_or("")).is_none())
-                .map(Json::to_string),
-            ("additionalProperties", wanted) => {
-                let known = fields.get("properties");
-                value.as_object()?.iter().find_map(|(key, inner)| match known.and_then(|known| known.get(key)) {
-                    Some(schema) => mismatch(root, schema, inner),
-                    None if wanted == &json!(false) => Some(key.clone()),
-                    None => mismatch(root, wanted, inner),
-                })
-            }
-            ("propertyNames", wanted) => value.as_object()?.keys().find_map(|key| mismatch(root, wanted, &json!(key))),
-            ("anyOf", Json::Array(all)) => all
-                .iter()
-                .all(|one| mismatch(root, one, value).is_some())
-                .then(|| all.last().and_then(|one| mismatch(root, one, value)).unwrap_or_default()),
-            ("oneOf", Json::Array(all)) => {
-                (all.iter().filter(|one| mismatch(root, one, value).is_none()).count() != 1).then_some(String::new())
-            }
-            ("if", wanted) => {
-                let next = if mismatch(root, wanted, value).is_none() { "then" } else { "else" };
-                fields.get(next).and_then(|schema| mismatch(root, schema, value))
-            }
-            ("then" | "else", _) => None,
-            ("$ref", wanted) => mismatch(root, root.pointer(&wanted.as_str()?[1..])?, value),
-            (other, _) => panic!("the checker does not know `{other}`"),
-        };
-        fails.map(|detail| format!("{keyword} {wanted:.60} against {value:.60} {detail}"))
-    })
-}
-
-fn has_type(wanted: &Json, value: &Json) -> bool {
-    match wanted.as_str() {
-        Some("object") => value.is_object(),
-        Some("array") => value.is_array(),
-        Some("string") => value.is_string(),
-        Some("boolean") => value.is_boolean(),
-        Some("integer") => value.is_u64() || value.is_i64(),
-        Some("number") => value.is_number(),
-        other => panic!("the checker does not know the type {other:?}"),
-    }
-}
-
-/// The few patterns that the schema uses, decided by the readers that they stand for.
-fn matches_pattern(pattern: &str, text: &str) -> bool {
-    use crate::config::quantity;
-    match pattern {
-        _ if pattern.starts_with(r"^\s*(0|") => quantity::span(text).is_ok(),
-        _ if pattern.contains(r"{1,2})%$") && !pattern.contains('.') => quantity::whole_percentage(text).is_ok(),
-        _ if pattern.ends_with("%$") => quantity::percentage(text).is_ok(),
-        _ if pattern.starts_with("^(outside|") => {
-            text == "outside" || text.split_once(':').is_some_and(|(_, name)| quantity::is_label(name))
-        }
-        _ if pattern.starts_with("^[a-z0-9]") => quantity::is_label(text),
-        super::schema::VERSION => text.parse::<Version>().is_ok(),
-        _ => panic!("the checker does not know the pattern {pattern}"),
     }
 }

@@ -200,9 +200,9 @@ fn what_is_wrong_with_standard_input_is_said_as_of_a_file() {
 #[cfg(unix)]
 fn an_interrupt_ends_the_wait_for_standard_input() {
     let mut child = rollproof(&["check", "-"]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
-    let input = child.stdin.take();
-    // It listens from its start; a signal before that ends it by itself.
-    std::thread::sleep(std::time::Duration::from_millis(300));
+    let mut input = child.stdin.take().expect("stdin is a pipe");
+    // This is more than a pipe holds, so the write returns only once the command reads, with its handler installed.
+    std::io::Write::write_all(&mut input, &vec![b'\n'; 256 << 10]).expect("the command reads its input");
     let signal = Command::new("kill").args(["-INT", &child.id().to_string()]).status().expect("Unix has kill");
     let ended = child.wait_with_output().expect("it ends");
     drop(input);
@@ -413,4 +413,21 @@ fn a_comparison_is_the_same_to_the_byte_twice_and_for_any_number_of_threads() {
     assert!(one.1.len() == 4 && one.0.starts_with(b"{"), "{:?}", one.1);
     assert_eq!(one, run("b", "1"));
     assert_eq!(one, run("c", "3"));
+}
+
+#[test]
+fn the_version_names_the_release_and_the_model() {
+    let output = rollproof(&["--version"]).output().expect("the command runs");
+    let expected = format!("rollproof {} (model {})\n", env!("CARGO_PKG_VERSION"), rollproof::sim::MODEL_VERSION);
+    assert_eq!(text(&output.stdout), expected);
+}
+
+#[test]
+#[cfg(unix)]
+fn as_a_kubectl_plugin_the_usage_says_kubectl_rollproof() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let plugin = folder.path().join("kubectl-rollproof");
+    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_rollproof"), &plugin).expect("a symbolic link");
+    let output = Command::new(plugin).args(["run", "--help"]).output().expect("the plugin runs");
+    assert!(text(&output.stdout).contains("Usage: kubectl rollproof run "), "{}", text(&output.stdout));
 }

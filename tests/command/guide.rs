@@ -9,6 +9,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rayon::prelude::*;
 use rollproof::guide::{PAGES, find};
 
 const README: &str = include_str!("../../README.md");
@@ -176,8 +177,8 @@ fn assert_no_failures(failures: &[String]) {
 
 #[test]
 fn examples_exit_and_print_as_documented() {
-    let failures: Vec<String> =
-        documents().filter_map(|(name, text)| run_examples(text).err().map(|why| format!("{name}: {why}"))).collect();
+    let failure = |(name, text)| run_examples(text).err().map(|why| format!("{name}: {why}"));
+    let failures: Vec<String> = documents().par_bridge().filter_map(failure).collect();
     assert_no_failures(&failures);
 }
 

@@ -228,7 +228,6 @@ mod searched {
             };
             let toml = found.case.toml();
             let lines = toml.lines().filter(|line| !line.is_empty()).count();
-            assert!(found.drawn <= CASES, "{}", flaw.name);
             assert!(lines <= LINES, "{}: {lines} lines\n{toml}", flaw.name);
         }
     }

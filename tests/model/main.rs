@@ -4,12 +4,16 @@
 
 #[path = "../common/mod.rs"]
 mod common;
+#[path = "../common/schema.rs"]
+mod schema_checker;
 
 mod answers;
 mod api;
 mod balancers;
+mod book;
 mod by_hand;
 mod causes;
+mod closed_forms;
 mod control_planes;
 mod cost;
 mod coverage;
@@ -17,6 +21,7 @@ mod delivery;
 mod determinism;
 mod end_state;
 mod faults;
+mod fidelity;
 mod findings;
 mod flaws;
 mod imported_tools;
@@ -24,9 +29,12 @@ mod ingress;
 mod live_dumps;
 mod machines;
 mod manifests;
+#[cfg(feature = "proptest")]
+mod planted;
 mod platforms;
 mod pool_strategies;
 mod probes;
+mod properties;
 mod public_cases;
 mod risks;
 mod rollouts;
@@ -34,6 +42,26 @@ mod sanity;
 mod scheduling;
 mod services;
 mod shipped;
+mod strategies;
+mod sweep;
 mod tools;
 mod versions;
 mod webhooks;
+
+// The example crate in `tests/outside` is compiled into this program, so its tests need no build of their own.
+// `.ci/package` compiles it against the packaged crate.
+#[cfg(feature = "proptest")]
+extern crate self as outside;
+#[cfg(feature = "proptest")]
+#[path = "../outside/src/lib.rs"]
+mod outside_library;
+#[cfg(feature = "proptest")]
+#[path = "../outside/tests/shop.rs"]
+mod outside_tests;
+#[cfg(feature = "proptest")]
+pub use outside_library::*;
+
+/// The command's allocator, with which simulations are faster.
+#[cfg(feature = "cli")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

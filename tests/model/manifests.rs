@@ -342,8 +342,6 @@ fn assert_reads_back(scenario: &Scenario) {
     let text = resolved(scenario);
     let again = scenario::parse("again.toml", text, &[], None).unwrap_or_else(|refused| panic!("{refused}\n{text}"));
     assert_eq!(again.spec, scenario.spec);
-    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
-    let json: serde_json::Value = toml::from_str(text).expect("it is TOML");
-    let wrong: Vec<String> = schema.iter_errors(&json).map(|error| error.to_string()).collect();
-    assert!(wrong.is_empty(), "{wrong:?}");
+    let (schema, json) = (schema(), toml::from_str(text).expect("it is TOML"));
+    assert_eq!(crate::schema_checker::mismatch(&schema, &schema, &json), None);
 }

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
+use std::path::Path;
 
 use clap::builder::{BoolishValueParser, TypedValueParser};
 use clap::error::ErrorKind;
@@ -52,11 +53,11 @@ pub(crate) fn parse() -> Result<Parsed, UsageError> {
     // This variable makes the input argument optional, so even the first pass must see it.
     let has_context = std::env::var_os(CONTEXT).is_some_and(|name| !name.is_empty());
     let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(CONTEXT.as_ref());
-    let first_pass = map_args(Args::command(), &|arg| if is_kept(&arg) { arg } else { arg.env(None) });
+    let first_pass = map_args(invoked_command(), &|arg| if is_kept(&arg) { arg } else { arg.env(None) });
     let typed = first_pass.try_get_matches().map_err(|error| {
         let error = match error.kind() {
             ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-                let documented = map_args(Args::command(), &|arg| arg.hide_env_values(true));
+                let documented = map_args(invoked_command(), &|arg| arg.hide_env_values(true));
                 documented.try_get_matches().err().unwrap_or(error)
             }
             _ => error,
@@ -67,7 +68,7 @@ pub(crate) fn parse() -> Result<Parsed, UsageError> {
     let used = variables_in_use(typed.subcommand_name(), &given);
     let failed = |error| UsageError { error, variables: used.values().cloned().collect() };
     let is_for_clap = |arg: &Arg| used.contains_key(arg.get_id().as_str()) && arg.get_env() != Some(SET.as_ref());
-    let command = map_args(Args::command(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
+    let command = map_args(invoked_command(), &|arg| if is_for_clap(&arg) { arg } else { arg.env(None) });
     let mut args = parse_with(command, std::env::args_os()).map_err(failed)?;
     if let (Some(plan), Some(text)) = (plan_of(&mut args.command), std::env::var_os(SET)) {
         let invalid = || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET} is not valid UTF-8\n")));
@@ -84,6 +85,13 @@ pub(crate) fn parse() -> Result<Parsed, UsageError> {
     }
     let scenario_variables = SCENARIO_OPTIONS.iter().filter_map(|id| used.get(*id).cloned()).collect();
     Ok(Parsed { args, scenario_variables })
+}
+
+/// The command under the name that the user typed. kubectl runs `kubectl-rollproof` for `kubectl rollproof`.
+fn invoked_command() -> clap::Command {
+    let program = std::env::args_os().next().unwrap_or_default();
+    let is_plugin = Path::new(&program).file_stem().is_some_and(|name| name == "kubectl-rollproof");
+    if is_plugin { Args::command().bin_name("kubectl rollproof") } else { Args::command() }
 }
 
 /// Parses a command line that an earlier process stored, ignoring this process's environment.

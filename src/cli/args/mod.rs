@@ -5,10 +5,12 @@ mod examples;
 mod simulation;
 
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
 use clap::{Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use rollproof::import::{Pattern, Selector};
+use rollproof::sim::MODEL_VERSION;
 
 use super::aliases;
 pub(crate) use environment::{Parsed, UsageError, parse, parse_stored};
@@ -21,9 +23,11 @@ const GLOBAL: &str = "Global options";
 /// Help heading of the options that select what `import` reads.
 const FILTER: &str = "Filter options";
 
+static VERSION: LazyLock<String> = LazyLock::new(|| format!("{} (model {MODEL_VERSION})", env!("CARGO_PKG_VERSION")));
+
 /// Simulate a Kubernetes upgrade to prove or refute that it is zero-downtime
 #[derive(Debug, Parser)]
-#[command(name = "rollproof", version, max_term_width = 80, after_help = examples::ROOT)]
+#[command(name = "rollproof", version = VERSION.as_str(), max_term_width = 80, after_help = examples::ROOT)]
 pub(crate) struct Args {
     #[command(subcommand)]
     pub(crate) command: Command,

@@ -1,8 +1,6 @@
 //! Many seeds of every shipped scenario: for `.ci/soak sweeps`.
 
-mod common;
-
-use common::{assert_conserved, load, run};
+use crate::common::{assert_conserved, load, run};
 use rollproof::sim::outcome::Verdict;
 
 /// Scenarios that hold at every seed, and some that do not: their runs must break no invariant of the simulator.

@@ -1,8 +1,6 @@
 //! The main job: the book's upgrade, seed by seed, and what its variations show.
 
-mod common;
-
-use common::{assert_conserved, finished, load, run};
+use crate::common::{assert_conserved, finished, load, run};
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 
 /// Units in the order in which they were drained or replaced.
@@ -136,7 +134,7 @@ fn a_budget_equal_to_a_single_replica_blocks_the_drain_in_each_presets_own_way()
     let blocker = stalled.upgrade.blocker.expect("a blocker");
     assert!(blocker.contains("web"), "{blocker}");
     let texts: Vec<String> = overrides.iter().map(|&text| text.to_owned()).collect();
-    let modern = rollproof::scenario::load(&common::path("book-ch18"), &texts, Some("kops")).expect("loads");
+    let modern = rollproof::scenario::load(&crate::common::path("book-ch18"), &texts, Some("kops")).expect("loads");
     let failed = run(&modern, 1);
     assert_eq!(failed.upgrade.result, UpgradeResult::Failed);
     let drains = failed.upgrade.steps.iter().filter(|step| step.phase == "draining");

@@ -1,10 +1,8 @@
 //! What holds of every run, over random scenarios: clusters, strategies, manners, clients, faults.
 
-mod common;
-#[path = "properties/plans.rs"]
 mod plans;
 
-use common::{assert_conserved, finished};
+use crate::common::{assert_conserved, finished};
 use plans::{Plan, plan};
 use proptest::prelude::*;
 use rollproof::observe::trace::Trace;

@@ -7,7 +7,7 @@
 use rollproof::base::{Name, Span, Time};
 use rollproof::engine::{Dist, Draws, Queue};
 
-use crate::batches::Batches;
+use super::batches::Batches;
 
 const TRIALS: u64 = 1_000_000;
 const CLOSE: Span = Span::millis(500);

@@ -1,20 +1,11 @@
 //! The published schema of a run's JSON: what runs write is valid by it, and what is not a result is not.
 
-use std::process::Command;
-
-use rollproof::report::json;
 use serde_json::Value as Json;
 
-use crate::common::{finished, load};
+use crate::{json, result};
 
-/// As `rollproof schema result` prints it.
 fn schema() -> Json {
-    let ran = Command::new(env!("CARGO_BIN_EXE_rollproof")).args(["schema", "result"]).output().expect("it runs");
-    serde_json::from_slice(&ran.stdout).expect("it is JSON")
-}
-
-fn result(name: &str, overrides: &[&str]) -> Json {
-    serde_json::from_str(&json::render(&finished(&load(name, overrides), 2, false).outcome)).expect("it is JSON")
+    json(&["schema", "result"])
 }
 
 #[test]

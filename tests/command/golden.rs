@@ -1,6 +1,6 @@
 //! What a run of a fixed seed leaves behind, as files that a reviewer can read: the text, the JSON, the drawing.
 //!
-//! `INSTA_UPDATE=always cargo test --test golden` writes them anew.
+//! `INSTA_UPDATE=always cargo test --test command golden` writes them anew.
 
 use std::process::Command;
 

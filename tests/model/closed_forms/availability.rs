@@ -11,8 +11,8 @@ use rollproof::world::disturbance::{Disturbance, MasterProcess, Signal};
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::MasterId;
 
-use crate::batches::Batches;
-use crate::course::{Course, Happening};
+use super::batches::Batches;
+use super::course::{Course, Happening};
 
 const MEMBERS: usize = 3;
 /// Mean time to failure and to repair: down for a fifth of the time, so that both terms of the quorum's form count.

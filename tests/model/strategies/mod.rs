@@ -4,23 +4,16 @@
 //! of group, gates, eras) are also held on a small stage in `src/strategy/kops/tests.rs`. T11, an app whose new version
 //! never gets ready, waits for rollouts of new versions in the model.
 
-#[path = "strategies/back.rs"]
 mod back;
-#[path = "strategies/clock.rs"]
 mod clock;
-mod common;
-#[path = "strategies/drains.rs"]
 mod drains;
-#[path = "strategies/shipped.rs"]
 mod shipped;
-#[path = "strategies/steps.rs"]
 mod steps;
-#[path = "strategies/table.rs"]
 mod table;
 
 use std::collections::BTreeSet;
 
-use common::{assert_conserved, path};
+use crate::common::{self, assert_conserved, path};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 use rollproof::sim::{self, Finished, Watch};

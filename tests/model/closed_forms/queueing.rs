@@ -11,8 +11,8 @@ use rollproof::engine::{Dist, Draws, Queue};
 use rollproof::world::fact::Loss;
 use rollproof::world::ids::{AppId, GroupId};
 
-use crate::batches::Batches;
-use crate::course::Course;
+use super::batches::Batches;
+use super::course::Course;
 
 const BATCHES: usize = 250;
 /// Requests a second: 1.4 workers' worth for two workers, 0.7 of what they can do.

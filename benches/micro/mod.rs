@@ -1,0 +1,28 @@
+//! Times functions within this process. After `--`, a part of a row's name selects that row.
+
+use std::hint::black_box;
+use std::time::{Duration, Instant};
+
+/// The number of timed batches of calls.
+const BATCHES: usize = 9;
+/// The shortest batch: long enough that reading the clock does not count.
+const BATCH_MIN: Duration = Duration::from_millis(100);
+
+/// Prints the median, lowest and highest time per call, in nanoseconds.
+#[expect(clippy::disallowed_methods, clippy::print_stdout, reason = "a benchmark reads the clock and prints")]
+pub fn time<T>(name: &str, mut call: impl FnMut() -> T) {
+    let selected: Vec<String> = std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
+    if !selected.is_empty() && !selected.iter().any(|part| name.contains(part)) {
+        return;
+    }
+    let mut batch = |calls: u32| {
+        let start = Instant::now();
+        (0..calls).for_each(|_| drop(black_box(call())));
+        start.elapsed()
+    };
+    // Finding the batch size also warms the caches.
+    let calls = (0..31).map(|power| 1 << power).find(|calls| batch(*calls) >= BATCH_MIN).unwrap_or(u32::MAX);
+    let mut nanos = [(); BATCHES].map(|()| batch(calls).as_secs_f64() * 1e9 / f64::from(calls));
+    nanos.sort_by(f64::total_cmp);
+    println!("{name:<44} {:>14.1} ns  ({:.1} to {:.1})", nanos[BATCHES / 2], nanos[0], nanos[BATCHES - 1]);
+}

@@ -1,0 +1,66 @@
+//! The JSON Schema of scenarios, as an editor applies it.
+
+use serde_json::Value as Json;
+
+use crate::{json, rollproof};
+
+fn schema() -> Json {
+    json(&["schema"])
+}
+
+fn as_json(text: &str) -> Json {
+    toml::from_str(text).expect("the text is TOML")
+}
+
+/// Whether the scenario parser accepts the text.
+fn parses(text: &str) -> bool {
+    let file = tempfile::Builder::new().suffix(".toml").tempfile().expect("a temporary file");
+    std::fs::write(&file, text).expect("the file is written");
+    rollproof(&["check", &file.path().to_string_lossy()]).status.code() != Some(2)
+}
+
+#[test]
+fn the_schema_names_the_wrong_key_where_a_name_decides_which_there_are() {
+    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
+    let told = |table: &str| -> Vec<String> {
+        let text = format!("schema = 1\ncluster.version = {{ from = '1.14.10', to = '1.15.7' }}\n{table}");
+        schema.iter_errors(&as_json(&text)).map(|error| format!("{}: {error}", error.instance_path())).collect()
+    };
+    let strategy = "strategy.name = 'kops'\n";
+    for (table, place, wrong) in [
+        ("strategy = { name = 'kops', max_surgee = 1 }", "/strategy", "'max_surgee' was unexpected"),
+        ("strategy = { name = 'kops', max_surge = true }", "/strategy/max_surge", "true is not valid"),
+        ("strategy.name = 'kosp'", "/strategy/name", "\"kosp\" is not one of"),
+        (&format!("{strategy}app.web.readiness = {{ perod = '2s' }}"), "/app/web/readiness", "'perod' was unexpected"),
+        (&format!("{strategy}app.web.readiness = 'non'"), "/app/web/readiness", "\"non\" is not one of"),
+        (&format!("{strategy}app.web.pdb = {{ max_unavailabel = 1 }}"), "/app/web/pdb", "'max_unavailabel' was"),
+        (&format!("{strategy}app.web.rollout = {{ max_surg = 1 }}"), "/app/web/rollout", "'max_surg' was unexpected"),
+        (
+            &format!("{strategy}app.web = {{ kind = 'StatefulSet', rollout.max_surge = 1 }}"),
+            "/app/web/rollout",
+            "'max_surge' was",
+        ),
+        (
+            &format!("{strategy}app.web = {{ kind = 'DaemonSet', rollout.partition = 1 }}"),
+            "/app/web/rollout",
+            "'partition' was",
+        ),
+        (&format!("{strategy}actor = [{{ name = 'descheduler', evry = '5m' }}]"), "/actor/0", "'evry' was unexpected"),
+        (&format!("{strategy}fault = [{{ kind = 'api-cut', att = '5m' }}]"), "/fault/0", "'att' was unexpected"),
+    ] {
+        let told = told(table);
+        assert!(told.iter().any(|one| one.starts_with(&format!("{place}: ")) && one.contains(wrong)), "{told:?}");
+    }
+    assert_eq!(told("strategy = { name = 'kops', max_surgee = 1 }").len(), 1, "and nothing else is said");
+    let daemon = format!("{strategy}app.web = {{ kind = 'DaemonSet', rollout.max_unavailable = 1 }}");
+    assert_eq!(told(&daemon), Vec::<String>::new());
+}
+
+#[test]
+fn the_schema_takes_versions_as_the_reader_does() {
+    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
+    for to in ["1.15.7", "1.15", "v1.15.7", "1.15.7-eks-113cf36", "v1.15.7+k3s1", "1", "1.15.x", "latest", ""] {
+        let text = format!("schema = 1\ncluster.version = {{ from = '1.14.10', to = '{to}' }}\nstrategy.name = 'kops'");
+        assert_eq!(schema.is_valid(&as_json(&text)), parses(&text), "{to}");
+    }
+}
