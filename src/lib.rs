@@ -2,12 +2,24 @@
 //!
 //! # Usage
 //!
-//! Describe the cluster, its workloads and the upgrade tool in a [`Scenario`](scenario::Scenario), then run it with a
-//! seed:
+//! Import your manifests as a [`Scenario`], and simulate their upgrade with a random seed:
 //!
 //! ```
-//! use rollproof::api::{App, Pool, Traffic};
-//! use rollproof::scenario::Scenario;
+//! use rollproof::{ImportOptions, Scenario, Verdict};
+//!
+//! let scenario = Scenario::from_manifests(&["scenarios/shop"], &ImportOptions::default())?;
+//! let outcome = scenario.run(1)?;
+//! assert_eq!(outcome.verdict, Verdict::Refuted);
+//! for finding in &outcome.findings {
+//!     println!("{}\n  fix: {}", finding.title(), finding.fix);
+//! }
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! Or describe the cluster, its workloads and the upgrade tool in code:
+//!
+//! ```
+//! use rollproof::{App, Pool, Scenario, Traffic};
 //!
 //! let clients = Traffic::new("users").from("pool:clients").rps(50);
 //! let scenario = Scenario::builder("shop")
@@ -17,71 +29,129 @@
 //!     .app(App::new("web").replicas(2).pre_stop("10s").max_unavailable(1).readiness("2s", 2).traffic(clients))
 //!     .strategy("kops-1.15")
 //!     .build()?;
-//! let outcome = scenario.run(1)?;
-//! assert_eq!(outcome.requests.lost, 0, "{:?}", outcome.reasons);
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! ```
-//!
-//! A scenario can also be read from TOML, in the format that the `rollproof` command uses:
-//!
-//! ```
-//! use rollproof::scenario::Scenario;
-//! use rollproof::sim::outcome::UpgradeResult;
-//!
-//! let scenario = Scenario::from_toml(r#"
-//!     schema = 1
-//!     cluster.version = { from = "1.14.10", to = "1.15.7" }
-//!     node_pool = [{ name = "workers", count = 2 }]
-//!     app.web.replicas = 2
-//!     strategy.name = "kops-1.15"
-//! "#)?;
-//! assert_eq!(scenario.run(1)?.upgrade.result, UpgradeResult::Completed);
+//! scenario.run(1)?.ensure_holds()?;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
 //! # Where to look
 //!
-//! | To | See |
+//! | To | Use |
 //! |---|---|
-//! | Build a scenario | [`api`] |
-//! | Read the result of a run | [`sim::Outcome`] |
-//! | Search many seeds and faults | [`Scenario::prove`](scenario::Scenario::prove) |
-//! | Compare strategies | [`Scenario::compare`](scenario::Scenario::compare) |
-//! | Check your own invariant | [`api::Law`] |
-//! | Write a property test | [`guide::library`] |
-//! | Add an upgrade tool or a fault | [`strategy::StrategyEntry`], [`fault::FaultEntry`] |
-//! | Convert Kubernetes manifests | [`import`] |
-//! | Understand the internals | [`guide::architecture`] |
+//! | Get a scenario | [`Scenario::from_manifests`], [`Scenario::from_file`], [`Scenario::builder`] |
+//! | Simulate one upgrade | [`Scenario::run`], [`Outcome`], [`Finding`] |
+//! | Find and test fixes | [`Scenario::advise`] |
+//! | Search many seeds and faults | [`Scenario::prove`] |
+//! | Compare strategies | [`Scenario::compare`] |
+//! | Check a stored proof | [`CertificateFile::verify`] |
+//! | Detect regressions | [`BaselineFile::check`] |
+//! | Check your own invariant | [`Invariant`] |
+//! | Write a test or a property test | [`guide::library`] |
+//! | Add an upgrade tool or a fault | [`extend`] |
+//!
+//! The simulator's own modules are public too, and stay compatible, but this reference omits them. To read them, run
+//! `RUSTDOCFLAGS='--cfg rollproof_internals' cargo doc --all-features` and start at [`guide::architecture`].
 //!
 //! # Features
 //!
 //! - `cli` (default): the `rollproof` command, text reports, charts and export formats.
 //! - `proptest`: scenario generators and the `check!` macro for property tests.
 
-// `cli` names the library by the paths that other programs use.
+// `cli` and shared test code name the library by the paths that other programs use.
 #[cfg(any(test, feature = "cli"))]
 extern crate self as rollproof;
 
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
 pub mod api;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
 pub mod base;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod config;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod engine;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod fault;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod fidelity;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod import;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod lab;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod observe;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod prove;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod report;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod scenario;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod sim;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod statistics;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod strategy;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub mod world;
+
 #[cfg(feature = "cli")]
 #[doc(hidden)]
 pub mod cli;
-pub mod config;
-pub mod engine;
-pub mod fault;
-pub mod fidelity;
 pub mod guide;
-pub mod import;
-pub mod lab;
-pub mod observe;
-pub mod prove;
-pub mod report;
-pub mod scenario;
-pub mod sim;
-pub mod statistics;
-pub mod strategy;
-pub mod world;
+
+pub use api::{
+    App, BaselineCheck, BaselineError, Fault, ImportError, Pool, ScenarioBuilder, Traffic, Unanswered as SearchError,
+    VerdictError, Verification,
+};
+#[cfg(feature = "proptest")]
+pub use api::{Search, cases};
+pub use import::Options as ImportOptions;
+pub use observe::own::{Law as Invariant, Truth as ClusterState};
+pub use prove::advise::{Advice, Question as AdviseOptions};
+pub use prove::ask::{Ask as ProveOptions, kinds as fault_kinds};
+pub use prove::baseline::BaselineFile;
+pub use prove::certificate::CertificateFile;
+pub use prove::compare::{Comparison, Variant};
+pub use prove::report::Proof;
+pub use report::json::render as to_json;
+pub use scenario::{Refused as ScenarioError, Scenario};
+pub use sim::findings::Finding;
+pub use sim::outcome::{Outcome, Verdict};
+pub use sim::{InternalError as RunError, MODEL_VERSION};
+
+/// The types of the fields of [`Outcome`], [`Proof`], [`Advice`], [`Comparison`] and the stored files.
+pub mod results {
+    pub use crate::api::VerificationMethod;
+    pub use crate::prove::advise::{Came, Fix, Needed, Remains, WithFaults};
+    pub use crate::prove::baseline::{Accepted, Baseline};
+    pub use crate::prove::certificate::Certificate;
+    pub use crate::prove::compare::{FinalState, Pair, Row, SettingDifference, Spread};
+    pub use crate::prove::counterexample::Counterexample;
+    pub use crate::prove::report::{Scope, Stage};
+    pub use crate::prove::risk::{Risk, Risks};
+    pub use crate::prove::tally::Tally;
+    pub use crate::scenario::{Gap, ObjectName, Severity, Warnings};
+    pub use crate::sim::caveats::{Assumption, Caveats, Coverage};
+    pub use crate::sim::outcome::{
+        ApiFigures, Cost, EtcdFigures, FiredFault, Latency, NodeCount, PodFigures, ProbeFigures, Reason, Remark,
+        Requests, RestoreFigures, ScenarioId, Share, Step, Upgrade, UpgradeResult,
+    };
+}
+
+/// The types with which a program adds its own upgrade strategy or fault kind.
+///
+/// Start at [`StrategyEntry`](extend::StrategyEntry) or [`FaultEntry`](extend::FaultEntry).
+pub mod extend {
+    pub use crate::base::{Name, Span, Time, Version};
+    pub use crate::config::{Entry, Kind, Setting, Values};
+    pub use crate::engine::Draw;
+    pub use crate::fault::{Aim, FaultEntry, FaultSet, Lasting, Strike, Victim};
+    pub use crate::scenario::Own;
+    pub use crate::strategy::{Actor, NotYet, Orders, StrategyEntry, Target, Wait, machinery};
+    pub use crate::world::messages::command::{Answer, Command};
+    pub use crate::world::messages::disturbance::Disturbance;
+    pub use crate::world::messages::reported::Reported;
+    pub use crate::world::purpose::Purpose;
+}
 
 /// Runs the README's examples as doctests.
 #[cfg(all(doctest, feature = "proptest"))]

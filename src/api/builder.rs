@@ -1,50 +1,51 @@
 //! Builds a scenario in Rust code instead of TOML.
 
-use super::Problems;
-use super::keys::{empty, listed, named, put, text};
+use super::keys::{append, empty, put, table_at, text};
 use super::parts::{App, Fault, Pool};
 use crate::config::printed::document;
 use crate::config::{Table, ValueKind};
 use crate::fault::FaultEntry;
-use crate::observe::own::Law;
 use crate::scenario::{self, Own, SCHEMA, Scenario};
 use crate::strategy::StrategyEntry;
+use crate::{Invariant, ScenarioError};
 
 /// A builder for a scenario. Nothing is validated until [`build`](ScenarioBuilder::build) is called.
 #[derive(Clone, Debug)]
 pub struct ScenarioBuilder {
-    name: String,
-    cluster: Table,
-    plane: Table,
-    pools: Vec<Table>,
-    apps: Vec<(String, Table)>,
-    faults: Vec<Table>,
+    /// The scenario's keys, apart from `strategy` and `overrides`.
+    root: Table,
     strategy: Option<String>,
     overrides: Vec<String>,
     own: Own,
 }
 
 impl Scenario {
-    /// Starts building a scenario with this name. See [`api`](crate::api) for an example.
+    /// Starts building a scenario with this name. The [crate page](crate) has an example.
     pub fn builder(name: &str) -> ScenarioBuilder {
-        ScenarioBuilder {
-            name: name.to_owned(),
-            cluster: empty(),
-            plane: empty(),
-            pools: Vec::new(),
-            apps: Vec::new(),
-            faults: Vec::new(),
-            strategy: None,
-            overrides: Vec::new(),
-            own: Own::new(),
+        let mut root = empty();
+        put(&mut root, "schema", ValueKind::Integer(i64::from(SCHEMA)));
+        put(&mut root, "name", text(name));
+        put(&mut root, "cluster", ValueKind::Table(empty()));
+        ScenarioBuilder { root, strategy: None, overrides: Vec::new(), own: Own::new() }
+    }
+
+    /// Returns a builder that starts from this scenario, to change it or to generate variations of it.
+    ///
+    /// The builder keeps custom invariants, strategies and fault kinds. It does not see changes to this value's public
+    /// fields, and findings no longer point at the lines of imported manifests.
+    pub fn to_builder(&self) -> ScenarioBuilder {
+        let mut root = self.table.clone();
+        if root.get("name").is_none() {
+            put(&mut root, "name", text(&self.name));
         }
+        ScenarioBuilder { root, strategy: None, overrides: Vec::new(), own: self.own.clone() }
     }
 
     /// Parses a scenario from TOML text.
     ///
     /// # Errors
     /// Returns every problem in the text, each with its location.
-    pub fn from_toml(text: &str) -> Result<Scenario, Problems> {
+    pub fn from_toml(text: &str) -> Result<Scenario, ScenarioError> {
         Scenario::from_toml_with(text, &Own::new())
     }
 
@@ -52,7 +53,7 @@ impl Scenario {
     ///
     /// # Errors
     /// Returns every problem in the text, each with its location.
-    pub fn from_toml_with(text: &str, own: &Own) -> Result<Scenario, Problems> {
+    pub fn from_toml_with(text: &str, own: &Own) -> Result<Scenario, ScenarioError> {
         scenario::parse_with("scenario.toml", text, (&[], None), own)
     }
 }
@@ -63,22 +64,23 @@ impl ScenarioBuilder {
         let mut versions = empty();
         put(&mut versions, "from", text(from));
         put(&mut versions, "to", text(to));
-        put(&mut self.cluster, "version", ValueKind::Table(versions));
+        put(table_at(&mut self.root, "cluster"), "version", ValueKind::Table(versions));
         self
     }
     /// Sets the number of control-plane nodes. Each runs one etcd member.
     pub fn masters(mut self, count: u32) -> ScenarioBuilder {
-        put(&mut self.plane, "replicas", ValueKind::Integer(i64::from(count)));
+        let control_plane = table_at(table_at(&mut self.root, "cluster"), "control_plane");
+        put(control_plane, "replicas", ValueKind::Integer(i64::from(count)));
         self
     }
     /// Adds a node pool.
     pub fn pool(mut self, pool: Pool) -> ScenarioBuilder {
-        self.pools.push(pool.0);
+        append(&mut self.root, "node_pool", pool.0);
         self
     }
     /// Adds a workload, replacing any earlier workload with the same name.
     pub fn app(mut self, app: App) -> ScenarioBuilder {
-        self.apps.push((app.name.clone(), app.into_table()));
+        put(table_at(&mut self.root, "app"), &app.name.clone(), ValueKind::Table(app.into_table()));
         self
     }
     /// Selects the upgrade strategy by name. `rollproof list strategies` lists the names.
@@ -96,14 +98,14 @@ impl ScenarioBuilder {
         self.own = self.own.fault(kind);
         self
     }
-    /// Adds a custom invariant that every run is checked against. See [`Law`] for an example.
-    pub fn law(mut self, law: Law) -> ScenarioBuilder {
+    /// Adds a custom invariant that every run is checked against. See [`Invariant`] for an example.
+    pub fn law(mut self, law: Invariant) -> ScenarioBuilder {
         self.own = self.own.law(law);
         self
     }
     /// Adds a fault to inject.
     pub fn fault(mut self, fault: Fault) -> ScenarioBuilder {
-        self.faults.push(fault.0);
+        append(&mut self.root, "fault", fault.0);
         self
     }
     /// Sets any scenario key with the syntax of the `--set` flag, such as `app.web.cpu=250`. The value is TOML.
@@ -117,34 +119,23 @@ impl ScenarioBuilder {
     /// Returns every problem, each with its location in the TOML that the builder generated.
     ///
     /// ```
-    /// use rollproof::scenario::Scenario;
+    /// use rollproof::Scenario;
     ///
     /// let wrong = Scenario::builder("wrong").version("1.14.10", "1.15.7").strategy("kopps").build();
     /// assert!(wrong.expect_err("no such strategy").to_string().contains("kopps"));
     /// ```
-    pub fn build(self) -> Result<Scenario, Problems> {
-        let mut root = empty();
-        put(&mut root, "schema", ValueKind::Integer(i64::from(SCHEMA)));
-        put(&mut root, "name", text(&self.name));
-        let mut cluster = self.cluster;
-        if !self.plane.entries.is_empty() {
-            put(&mut cluster, "control_plane", ValueKind::Table(self.plane));
+    pub fn build(mut self) -> Result<Scenario, ScenarioError> {
+        // Replacing a strategy works like `--strategy`: it keeps the settings that the new strategy has too.
+        if self.root.get("strategy").is_none()
+            && let Some(name) = self.strategy.take()
+        {
+            put(table_at(&mut self.root, "strategy"), "name", text(&name));
         }
-        put(&mut root, "cluster", ValueKind::Table(cluster));
-        if !self.pools.is_empty() {
-            put(&mut root, "node_pool", listed(self.pools));
-        }
-        if !self.apps.is_empty() {
-            put(&mut root, "app", named(self.apps));
-        }
-        if !self.faults.is_empty() {
-            put(&mut root, "fault", listed(self.faults));
-        }
-        if let Some(name) = self.strategy {
-            let mut strategy = empty();
-            put(&mut strategy, "name", text(&name));
-            put(&mut root, "strategy", ValueKind::Table(strategy));
-        }
-        scenario::parse_with("built.toml", &document(&root), (&self.overrides, None), &self.own)
+        scenario::parse_with(
+            "built.toml",
+            &document(&self.root),
+            (&self.overrides, self.strategy.as_deref()),
+            &self.own,
+        )
     }
 }

@@ -8,6 +8,7 @@ use std::fmt;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::strategy::{BoxedStrategy, Union};
 
+pub use super::check::{Found, Unsound};
 use super::parts::{App, Fault, Pool, Traffic};
 use super::{Problems, ScenarioBuilder};
 use crate::scenario::{self, Scenario, document};
@@ -173,22 +174,53 @@ pub fn faults() -> BoxedStrategy<Fault> {
     (kinds, moments).prop_map(|((kind, target), at)| Fault::new(kind).target(target).at(&at)).boxed()
 }
 
+/// Generates variations of an existing scenario, such as an imported one. They shrink towards the unchanged scenario.
+///
+/// A variation may add one or two nodes to a node pool, make one workload take 30 s or 60 s to start, and delete one pod
+/// during the first 15 minutes. Use `prop_map` to vary more, and [`cases_of`] to get test cases.
+pub fn variations(scenario: &Scenario) -> BoxedStrategy<ScenarioBuilder> {
+    let pools = scenario.spec.pools.iter().filter(|pool| pool.upgrade);
+    let larger =
+        pools.flat_map(|pool| [1, 2].map(|more| format!("node_pool.{}.count={}", pool.name, pool.count + more)));
+    let apps = || scenario.spec.apps.iter();
+    let slower = apps().flat_map(|app| ["30s", "60s"].map(|time| format!("app.{}.start_up='{time}'", app.name)));
+    let pods = apps().filter(|app| app.replicas > 0).map(|app| format!("{}-0", app.name));
+    let base = scenario.to_builder();
+    let changes =
+        (one_or_none(larger.collect()), one_or_none(slower.collect()), one_or_none(pods.collect()), 1..=15_u32);
+    changes
+        .prop_map(move |(larger, slower, pod, minutes)| {
+            let builder = larger.iter().chain(&slower).fold(base.clone(), |builder, change| builder.set(change));
+            let delete = |pod: String| Fault::new("pod-delete").target(&pod).at(&format!("{minutes}m"));
+            pod.map(delete).into_iter().fold(builder, ScenarioBuilder::fault)
+        })
+        .boxed()
+}
+
+/// Generates one of the choices half of the time, and shrinks towards none.
+fn one_or_none(choices: Vec<String>) -> BoxedStrategy<Option<String>> {
+    match choices.is_empty() {
+        true => Just(None).boxed(),
+        false => proptest::option::of(proptest::sample::select(choices)).boxed(),
+    }
+}
+
 /// Generates test cases from these builders. Builders that give an invalid scenario are discarded, both when generating
 /// and when shrinking.
 ///
 /// ```
 /// use proptest::strategy::Strategy;
-/// use rollproof::api::cases::{apps, cases_of, clusters, faults};
+/// use rollproof::cases::{apps, cases_of, clusters, faults};
 ///
 /// // Any app on any cluster, upgraded by kubeadm while one thing fails.
 /// let plans = (clusters(), apps("web"), faults());
 /// let cases = cases_of(plans.prop_map(|(cluster, web, fault)| cluster.app(web).strategy("kubeadm").fault(fault)));
 ///
-/// rollproof::api::Search::new("one-fault").cases(20).find(&cases, |case| {
+/// rollproof::Search::new("one-fault").cases(20).find(&cases, |case| {
 ///     proptest::prop_assert_eq!(case.scenario.faults.len(), 1);
 ///     Ok(())
 /// })?;
-/// # Ok::<(), rollproof::api::Unsound>(())
+/// # Ok::<(), rollproof::cases::Unsound>(())
 /// ```
 pub fn cases_of(builders: impl Strategy<Value = ScenarioBuilder> + 'static) -> BoxedStrategy<Case> {
     let built = |(builder, seed): (ScenarioBuilder, u64)| {

@@ -15,8 +15,7 @@ use super::fewest::fewest;
 ///
 /// ```
 /// use proptest::test_runner::TestCaseError;
-/// use rollproof::api::Search;
-/// use rollproof::api::cases::cases;
+/// use rollproof::{Search, cases::cases};
 ///
 /// let search = Search::new("nobody-loses").cases(100).folder(std::env::temp_dir()).fewest_keys();
 /// let unsound = search.find(&cases(), |case| match case.run()?.requests.lost {
@@ -86,6 +85,9 @@ impl fmt::Display for Found {
         if let Err(why) = &self.file {
             writeln!(f, "could not write the failing scenario to a file: {why}")?;
         }
+        if !self.case.scenario.own.laws().is_empty() {
+            writeln!(f, "note: the file has no custom invariants; add them to `Scenario::from_file` with `with_law`")?;
+        }
         writeln!(f, "reproduce: {}\n\n{}", self.command(), self.case.toml())
     }
 }
@@ -104,7 +106,7 @@ impl Search {
         Search { folder: folder.as_ref().to_owned(), ..self }
     }
     /// Minimizes a counterexample further by removing every key that it does not need to stay valid and failing,
-    /// including keys that the generator always sets.
+    /// including keys that the generator always sets. Imported scenarios keep all their keys.
     pub fn fewest_keys(self) -> Search {
         Search { fewest: true, ..self }
     }
@@ -159,8 +161,7 @@ impl Search {
 /// fewest keys that still fail, and the test prints the path of its scenario and the command that replays it.
 ///
 /// ```
-/// use rollproof::api::cases;
-/// use rollproof::sim::outcome::UpgradeResult;
+/// use rollproof::{cases, results::UpgradeResult};
 ///
 /// rollproof::check! {
 ///     fn no_plan_comes_to_its_horizon(case in cases::cases()) {

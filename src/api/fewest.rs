@@ -6,7 +6,13 @@ use crate::scenario;
 
 /// Removes keys and array elements, trying whole tables before their contents, until any further removal would make the
 /// case invalid or passing.
+///
+/// An imported scenario is returned unchanged. Its keys describe the user's workloads, and without them the property
+/// would fail for a different reason, such as a missing PodDisruptionBudget.
 pub(super) fn fewest(mut case: Case, fails: impl Fn(&Case) -> bool) -> Case {
+    if is_imported(&case.scenario.table) {
+        return case;
+    }
     let (mut place, mut changed) = (0, false);
     loop {
         let mut table = case.scenario.table.clone();
@@ -22,6 +28,12 @@ pub(super) fn fewest(mut case: Case, fails: impl Fn(&Case) -> bool) -> Case {
             None => place += 1,
         }
     }
+}
+
+/// Whether any workload names the Kubernetes object that it came from.
+fn is_imported(table: &Table) -> bool {
+    let Some(Value { kind: ValueKind::Table(apps), .. }) = table.get("app") else { return false };
+    apps.entries.iter().any(|(_, app)| matches!(&app.kind, ValueKind::Table(app) if app.get("object").is_some()))
 }
 
 /// Rebuilds the case from a modified table. Returns `None` if that is not a valid scenario.

@@ -29,8 +29,22 @@ pub(super) fn named(parts: Vec<(String, Table)>) -> ValueKind {
     ValueKind::Table(table)
 }
 
-/// Creates an array of tables.
-pub(super) fn listed(parts: Vec<Table>) -> ValueKind {
-    let value = |part| Value { kind: ValueKind::Table(part), place: Place::Nowhere };
-    ValueKind::Array(parts.into_iter().map(value).collect())
+/// Returns the table under this key. Creates it if the key is missing or has another type.
+pub(super) fn table_at<'t>(table: &'t mut Table, name: &str) -> &'t mut Table {
+    if !matches!(table.get(name), Some(Value { kind: ValueKind::Table(_), .. })) {
+        put(table, name, ValueKind::Table(empty()));
+    }
+    match table.get_mut(name) {
+        Some(Value { kind: ValueKind::Table(inner), .. }) => inner,
+        _ => unreachable!("the key was just set to a table"),
+    }
+}
+
+/// Appends a table to the array under this key.
+pub(super) fn append(table: &mut Table, name: &str, part: Table) {
+    let value = Value { kind: ValueKind::Table(part), place: Place::Nowhere };
+    match table.get_mut(name) {
+        Some(Value { kind: ValueKind::Array(items), .. }) => items.push(value),
+        _ => put(table, name, ValueKind::Array(vec![value])),
+    }
 }

@@ -1,4 +1,4 @@
-//! The library API: build a scenario in code or parse it from TOML, then run, prove or compare it with one call.
+//! Implements the operations that the crate root exports.
 //!
 //! A [`ScenarioBuilder`] generates TOML and passes it to the normal scenario parser. A built scenario therefore has the
 //! same defaults and validation as a file, and [`document`](crate::scenario::document) can write it as one.
@@ -23,6 +23,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod assertions;
 mod builder;
 #[cfg(feature = "proptest")]
 pub mod cases;
@@ -31,13 +32,20 @@ mod check;
 #[cfg(feature = "proptest")]
 mod fewest;
 mod keys;
+mod load;
 mod parts;
 mod questions;
+mod regressions;
+mod verification;
 
 pub use crate::observe::own::{Law, Truth};
 pub use crate::scenario::{Own, Refused as Problems};
+pub use assertions::VerdictError;
 pub use builder::ScenarioBuilder;
 #[cfg(feature = "proptest")]
 pub use check::{Found, Search, Unsound};
+pub use load::ImportError;
 pub use parts::{App, Fault, Pool, Traffic};
 pub use questions::Unanswered;
+pub use regressions::{BaselineCheck, BaselineError};
+pub use verification::{Verification, VerificationMethod};

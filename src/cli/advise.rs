@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use rollproof::prove::advise::{Advice, Question, SHORT_RUN, advise as search, next as after_run};
+use rollproof::prove::advise::{Advice, Question, SHORT_RUN, next as after_run};
 use rollproof::prove::patch::Verified;
 use rollproof::prove::{NoJournal, Work};
 use rollproof::report::patch_text::{self, Delivery};
 use rollproof::report::safe::escaped;
 use rollproof::report::text::Style;
 use rollproof::report::{advise_text, fixed_scenario};
-use rollproof::scenario::Scenario;
+use rollproof::{Scenario, SearchError};
 use serde::Serialize;
 
 use super::answer;
@@ -59,12 +59,10 @@ pub(crate) fn advise(args: &Args, asked: &Advise, terminal: &mut Terminal) -> Re
         Some(seeds) => question.seeds = seeds,
         None => question.events = Some(EVENTS),
     }
-    let unknown = question.unknown(&plan);
-    if !unknown.is_empty() {
-        return Err(Failure::Input(unknown.join("\n")));
-    }
-    let mut advice = search(&plan, &question, &mut work).map_err(failure)?;
-    advice.places = manifests.iter().flat_map(|it| it.imported.places.iter().cloned()).collect();
+    let advice = plan.advise_using(&question, &mut work).map_err(|error| match error {
+        SearchError::Mistaken(message) => Failure::Input(message),
+        SearchError::Failed(failed) => failure(failed),
+    })?;
     let needs_patch = asked.patch.is_some() || !advice.changes.is_empty();
     let patch = manifests.filter(|_| needs_patch).map(|it| patch::of(&advice, &plan, it)).transpose()?;
     let to_verify = manifests.filter(|it| asked.patch.is_some() || it.imported.apps <= VERIFIED_WORKLOADS_MAX);

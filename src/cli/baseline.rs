@@ -4,12 +4,10 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use rollproof::prove::baseline::{Accepted, Baseline, BaselineFile, plan_of, question};
-use rollproof::prove::{Ask, Proof};
+use rollproof::prove::baseline::{Accepted, question};
 use rollproof::report::json;
 use rollproof::report::safe::{broken, escaped};
-use rollproof::scenario::Scenario;
-use rollproof::sim::outcome::Verdict;
+use rollproof::{BaselineError, BaselineFile, Proof, ProveOptions, Scenario};
 
 use super::args::Prove;
 use super::exit::{Exit, Failure};
@@ -28,7 +26,7 @@ pub(crate) struct Judged {
 ///
 /// # Errors
 /// When it cannot be read or written, or answers another question about the plan.
-pub(crate) fn ready(asked: &Prove, plan: &Scenario, ask: &Ask) -> Result<(), Failure> {
+pub(crate) fn ready(asked: &Prove, plan: &Scenario, ask: &ProveOptions) -> Result<(), Failure> {
     let Some(file) = &asked.baseline else { return Ok(()) };
     if asked.update_baseline {
         let folder = folder_of(file);
@@ -37,9 +35,8 @@ pub(crate) fn ready(asked: &Prove, plan: &Scenario, ask: &Ask) -> Result<(), Fai
         }
         return if file.exists() { read(file).map(|_| ()) } else { Ok(()) };
     }
-    let baseline = read(file)?.baseline;
-    let before = baseline.plans.get(&format!("{} {}", plan.name, plan.strategy.name()));
-    before.map_or(Ok(()), |before| same_question(file, before, &question(ask)))
+    let name = format!("{} {}", plan.name, plan.strategy.name());
+    read(file)?.comparable(&name, &question(ask)).map(drop).map_err(|error| unusable(file, &error))
 }
 
 /// Holds a proof against the file.
@@ -47,64 +44,9 @@ pub(crate) fn ready(asked: &Prove, plan: &Scenario, ask: &Ask) -> Result<(), Fai
 /// # Errors
 /// When the file cannot be read, or what it has of the plan answers another question.
 pub(crate) fn judge(file: &Path, proof: &Proof) -> Result<Judged, Failure> {
-    let (now, plan) = (Accepted::of(proof), plan_of(proof));
-    let stored = read(file)?;
-    let Some(before) = stored.baseline.plans.get(&plan) else {
-        let line =
-            "the baseline has no entry for this scenario and strategy; add one with --update-baseline".to_owned();
-        return Ok(Judged { lines: vec![line], exit: proof.verdict.into() });
-    };
-    same_question(file, before, now.question())?;
-    let worse = stored.regressions(proof);
-    let exit = match (worse.is_empty(), proof.verdict) {
-        (false, _) => Exit::Refuted,
-        (true, Verdict::Undecided) => Exit::Undecided,
-        // A gap could hide a regression behind a failure that the baseline already has.
-        (true, Verdict::Refuted) if proof.caveats.open_gaps().next().is_some() => Exit::Undecided,
-        (true, Verdict::Holds | Verdict::Refuted) => Exit::Holds,
-    };
-    let is_same = Accepted { asked: now.asked.clone(), ..before.clone() } == now;
-    let mut lines = match worse.is_empty() {
-        true if is_same => vec!["the result matches the baseline".to_owned()],
-        true => vec!["the result is better than the baseline; save it with --update-baseline".to_owned()],
-        false => worse.into_iter().map(|line| format!("regression: {line}")).collect(),
-    };
-    if exit == Exit::Undecided && proof.caveats.open_gaps().next().is_some() {
-        lines.push(
-            "input that is not simulated could hide a regression; fix it, or ignore it with --accept ID".to_owned(),
-        );
-    }
-    let (theirs, own) = (before.model_version(), now.model_version());
-    if theirs != own {
-        let theirs = escaped(theirs);
-        lines.push(format!(
-            "the baseline was recorded with model version {theirs} and this is version {own}, so results may differ \
-             for an unchanged scenario; save the new results with --update-baseline"
-        ));
-    }
-    if before.unfinished {
-        lines.push(
-            "the baseline comes from an incomplete proof; replace it by running a complete proof with \
-             --update-baseline"
-                .to_owned(),
-        );
-    }
-    Ok(Judged { lines, exit })
-}
-
-fn same_question(file: &Path, before: &Accepted, now: &str) -> Result<(), Failure> {
-    if before.question() == now {
-        return Ok(());
-    }
-    let mut lines = vec![format!("error: baseline `{}` was recorded with different `prove` options", file.display())];
-    lines.extend(before.apart(now).into_iter().map(|part| format!("  {part}")));
-    lines.push(
-        "  help: run `prove` with the options that the baseline was recorded with, or replace the baseline with \
-         --update-baseline"
-            .to_owned(),
-    );
-    let lines: Vec<String> = lines.iter().flat_map(|line| broken(line, COLUMNS)).collect();
-    Err(Failure::Input(lines.join("\n")))
+    let checked = read(file)?.check(proof).map_err(|error| unusable(file, &error))?;
+    let regressions = checked.regressions.iter().map(|line| format!("regression: {line}"));
+    Ok(Judged { lines: regressions.chain(checked.notes).collect(), exit: checked.verdict.into() })
 }
 
 /// Accepts what a proof has found.
@@ -146,22 +88,28 @@ fn hold(file: &Path) -> io::Result<File> {
 }
 
 fn read(file: &Path) -> Result<BaselineFile, Failure> {
-    let shown = escaped(&file.to_string_lossy()).into_owned();
-    let bad = |why: String, help: &str| Failure::Input(format!("error: `{shown}`: {}\n  help: {help}", escaped(&why)));
-    let text =
-        text(file).map_err(|why| bad(why, "use --update-baseline to create the baseline from the current result"))?;
-    let invalid = |error: serde_json::Error| {
-        bad(
-            error.to_string(),
-            "this is not a valid baseline file; delete it and create a new one with --update-baseline",
-        )
+    let help = "use --update-baseline to create the baseline from the current result";
+    let text = text(file).map_err(|why| file_error(file, &why, help))?;
+    BaselineFile::from_json(&text).map_err(|error| unusable(file, &error))
+}
+
+fn file_error(file: &Path, why: &str, help: &str) -> Failure {
+    Failure::Input(format!("error: `{}`: {}\n  help: {help}", escaped(&file.to_string_lossy()), escaped(why)))
+}
+
+fn unusable(file: &Path, error: &BaselineError) -> Failure {
+    let help = match error {
+        BaselineError::Invalid(_) => {
+            "this is not a valid baseline file; delete it and create a new one with --update-baseline"
+        }
+        BaselineError::Schema(_) => "the baseline was written by a newer version of rollproof; upgrade rollproof",
+        BaselineError::OtherOptions(differences) => {
+            let head = format!("error: baseline `{}` was recorded with different `prove` options", file.display());
+            let help = "  help: run `prove` with the options that the baseline was recorded with, or replace the \
+                        baseline with --update-baseline";
+            let lines = [head].into_iter().chain(differences.iter().map(|it| format!("  {it}"))).chain([help.into()]);
+            return Failure::Input(lines.flat_map(|line| broken(&line, COLUMNS)).collect::<Vec<_>>().join("\n"));
+        }
     };
-    let read: Baseline = serde_json::from_str(&text).map_err(invalid)?;
-    match read.schema {
-        1 => Ok(BaselineFile::new(read, serde_json::from_str(&text).map_err(invalid)?)),
-        other => Err(bad(
-            format!("unsupported baseline schema version {other}"),
-            "the baseline was written by a newer version of rollproof; upgrade rollproof",
-        )),
-    }
+    file_error(file, &error.to_string(), help)
 }

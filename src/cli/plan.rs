@@ -156,8 +156,7 @@ impl Source {
         overrides.extend(plan.strict.then(|| "strict=true".to_owned()));
         let read = |overrides: &[String]| {
             let read = match self {
-                Source::Manifests(it) => scenario::parse("<imported>", &it.imported.scenario, overrides, strategy)
-                    .map(|scenario| scenario.with_locations(it.imported.places.clone())),
+                Source::Manifests(it) => Scenario::from_import(&it.imported, overrides, strategy),
                 Source::File(path) => scenario::load(path, overrides, strategy),
                 Source::Shipped(one) => scenario::parse(&format!("{}.toml", one.name), one.text, overrides, strategy),
                 Source::Stdin(bytes) => scenario::parse_bytes("<stdin>", bytes, overrides, strategy),

@@ -39,8 +39,8 @@ type Key = [u64; 2];
 ///
 /// ```
 /// use rand::seq::SliceRandom;
-/// use rollproof::base::Name;
-/// use rollproof::engine::Draws;
+/// use rollproof::extend::Name;
+/// # use rollproof::engine::Draws;
 ///
 /// let shuffled = |seed| {
 ///     let mut nodes: Vec<u32> = (0..20).collect();

@@ -90,6 +90,14 @@ impl CertificateFile {
     pub fn new(plan: &Scenario, ask: &Ask, proof: &Proof) -> CertificateFile {
         CertificateFile { certificate: certificate(plan, ask, proof), risks: CertifiedRisks::of(proof) }
     }
+
+    /// Parses a `certificate.json` of this or an earlier release.
+    ///
+    /// # Errors
+    /// Fails if the text is not a certificate.
+    pub fn from_json(text: &str) -> Result<CertificateFile, serde_json::Error> {
+        Ok(CertificateFile { certificate: serde_json::from_str(text)?, risks: serde_json::from_str(text)? })
+    }
 }
 
 /// What was asked, by names.

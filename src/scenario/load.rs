@@ -77,7 +77,7 @@ pub struct Scenario {
     pub(super) roles: IdVec<AppId, Option<super::Role>>,
     pub(super) objects: IdVec<AppId, super::ObjectName>,
     /// The `FILE:LINE` of each workload's manifest by workload name, if the scenario was just imported.
-    pub(super) locations: Option<Arc<BTreeMap<String, String>>>,
+    pub(crate) locations: Option<Arc<BTreeMap<String, String>>>,
     pub(super) accepted: super::accepted::Accepted,
     /// Input that the import could not simulate.
     pub gaps: Vec<super::Gap>,
@@ -163,6 +163,10 @@ impl Warnings {
     /// How many there are; the same one in several places counts once.
     pub fn count(&self) -> usize {
         mistakes(&self.diagnostics())
+    }
+
+    pub(crate) fn extend(&mut self, more: impl IntoIterator<Item = Problem>) {
+        self.problems.extend(more);
     }
 
     /// The `FILE:LINE` of a place in the scenario's file.

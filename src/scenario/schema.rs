@@ -24,7 +24,7 @@ use crate::strategy::delivery::CATALOG as DELIVERIES;
 /// A name as Kubernetes takes it.
 const LABEL: &str = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$";
 /// A version of Kubernetes or etcd.
-const VERSION: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
+pub(super) const VERSION: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
 
 /// The JSON Schema of a scenario.
 pub fn schema() -> Json {

@@ -8,7 +8,7 @@ use rollproof::scenario::Scenario;
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::Share;
 
-use crate::common::{finished, load};
+use crate::common::load;
 
 const ORIGIN: Origin<'_> =
     Origin { path: "plans/no pre stop.toml", command: "rollproof run 'no pre stop.toml' --seed 2" };

@@ -26,6 +26,7 @@ mod findings;
 mod flaws;
 mod imported_tools;
 mod ingress;
+mod library;
 mod live_dumps;
 mod machines;
 mod manifests;

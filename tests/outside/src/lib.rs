@@ -1,14 +1,11 @@
 //! A team's plan, and what the team holds it to.
 
-use rollproof::api::{App, Law, Pool, ScenarioBuilder, Traffic};
-use rollproof::base::Span;
-use rollproof::config::{Entry, Kind, Setting};
-use rollproof::fault::{Aim, FaultEntry, FaultSet, Lasting, Strike, Victim};
-use rollproof::scenario::Scenario;
-use rollproof::strategy::machinery::parts::{drain_within, node_ready, replaced_masters};
-use rollproof::strategy::machinery::{Amount, Groups, Plan, Run, Stage, Step, Transition};
-use rollproof::strategy::{StrategyEntry, Target};
-use rollproof::world::disturbance::Disturbance;
+use rollproof::extend::machinery::parts::{drain_within, node_ready, replaced_masters};
+use rollproof::extend::machinery::{Amount, Groups, Plan, Run, Stage, Step, Transition};
+use rollproof::extend::{
+    Aim, Disturbance, Entry, FaultEntry, FaultSet, Kind, Lasting, Setting, Span, StrategyEntry, Strike, Target, Victim,
+};
+use rollproof::{App, Invariant, Pool, Scenario, ScenarioBuilder, Traffic};
 
 /// The shop on so many workers.
 pub fn shop(workers: u32, replicas: u32) -> ScenarioBuilder {
@@ -23,8 +20,8 @@ pub fn shop(workers: u32, replicas: u32) -> ScenarioBuilder {
 }
 
 /// The team's own law: the shop never has fewer pods than this.
-pub fn keeps(pods: u32) -> Law {
-    Law::always("the shop keeps its pods", move |truth| truth.ready("shop") >= Some(pods))
+pub fn keeps(pods: u32) -> Invariant {
+    Invariant::always("the shop keeps its pods", move |truth| truth.ready("shop") >= Some(pods))
 }
 
 /// The team's own upgrade: masters one after another, then so many workers at a time.

@@ -2,9 +2,8 @@
 
 use outside::{CABLE, ROLL, keeps, shop};
 use proptest::prelude::Strategy;
-use rollproof::api::Fault;
-use rollproof::api::cases::cases_of;
-use rollproof::sim::outcome::Verdict;
+use rollproof::cases::cases_of;
+use rollproof::{Fault, Verdict};
 
 #[test]
 fn the_shop_keeps_one_pod_and_not_two_of_two() {

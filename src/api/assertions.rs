@@ -1,0 +1,83 @@
+//! Turns a verdict into the result of a test.
+
+use std::fmt;
+
+use crate::config::escaped;
+use crate::{Finding, Outcome, Proof, Verdict};
+
+/// The error for a verdict other than [`Verdict::Holds`]. It prints the findings with their locations and fixes.
+#[derive(Clone)]
+pub struct VerdictError {
+    verdict: Verdict,
+    report: String,
+}
+
+impl VerdictError {
+    /// Returns `Refuted` or `Undecided`.
+    pub const fn verdict(&self) -> Verdict {
+        self.verdict
+    }
+}
+
+impl std::error::Error for VerdictError {}
+
+impl fmt::Display for VerdictError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.report)
+    }
+}
+
+/// The same as `Display`, because a test that returns an error prints its `Debug` form.
+impl fmt::Debug for VerdictError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}
+
+impl Outcome {
+    /// Fails a test, through `?`, unless the run holds.
+    ///
+    /// # Errors
+    /// Fails if the verdict is `Refuted` or `Undecided`.
+    pub fn ensure_holds(&self) -> Result<(), VerdictError> {
+        let reasons = self.reasons.iter().map(|reason| format!("{}: {}", reason.law, reason.message));
+        ensure_holds(self.verdict, &format!("the run with seed {}", self.seed), reasons.collect(), &self.findings)
+    }
+}
+
+impl Proof {
+    /// Fails a test, through `?`, unless the proof holds.
+    ///
+    /// # Errors
+    /// Fails if the verdict is `Refuted` or `Undecided`.
+    pub fn ensure_holds(&self) -> Result<(), VerdictError> {
+        let open = self.open_questions().map(|(kind, why)| format!("{kind}: {why}"));
+        ensure_holds(
+            self.verdict,
+            "the upgrade",
+            [self.finding.clone()].into_iter().chain(open).collect(),
+            &self.findings,
+        )
+    }
+}
+
+fn ensure_holds(
+    verdict: Verdict,
+    subject: &str,
+    reasons: Vec<String>,
+    findings: &[Finding],
+) -> Result<(), VerdictError> {
+    let mut report = match verdict {
+        Verdict::Holds => return Ok(()),
+        Verdict::Refuted => format!("{subject} is REFUTED"),
+        Verdict::Undecided => format!("{subject} is UNDECIDED"),
+    };
+    for reason in &reasons {
+        report += &format!("\n  {}", escaped(reason));
+    }
+    for finding in findings.iter().filter(|finding| !finding.accepted) {
+        let location = finding.location.as_ref().map(|location| format!("{location}: ")).unwrap_or_default();
+        report += &format!("\n{}\n  fix: {}", escaped(&(location + &finding.title())), escaped(&finding.fix));
+    }
+    Err(VerdictError { verdict, report })
+}

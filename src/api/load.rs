@@ -1,0 +1,78 @@
+//! Reads a scenario from Kubernetes manifests or from a scenario file.
+
+use std::fmt;
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
+
+use crate::config::{Place, Problem};
+use crate::import::{self, Imported, Input, Message};
+use crate::{ImportOptions, Scenario, ScenarioError, scenario};
+
+/// The reason that manifests gave no scenario. It prints every problem with its location.
+#[derive(Clone, thiserror::Error)]
+#[non_exhaustive]
+pub enum ImportError {
+    /// The manifests are missing, damaged or contradictory, or do not match the options.
+    #[error(transparent)]
+    Manifests(#[from] import::Unusable),
+    /// The manifests describe a cluster or an upgrade that is not valid.
+    #[error(transparent)]
+    Scenario(#[from] ScenarioError),
+}
+
+/// The same as `Display`, because a test that returns an error prints its `Debug` form.
+impl fmt::Debug for ImportError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}
+
+impl Scenario {
+    /// Imports manifests from files and directories, as `rollproof run PATH...` does.
+    ///
+    /// A facts file among them is applied. Input that cannot be simulated becomes a gap, which keeps the verdict from
+    /// being `Holds`. The import's other warnings are in [`Scenario::warnings`].
+    ///
+    /// ```
+    /// use rollproof::{ImportOptions, Scenario};
+    ///
+    /// let options = ImportOptions { strategy: Some("gke-surge".into()), ..Default::default() };
+    /// let outcome = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &options)?.run(1)?;
+    /// assert_eq!(outcome.findings[0].cause, "no-pre-stop");
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Returns every problem in the manifests, each with its location.
+    pub fn from_manifests(paths: &[impl AsRef<Path>], options: &ImportOptions) -> Result<Scenario, ImportError> {
+        let input = Input { paths: paths.iter().map(|path| path.as_ref().to_owned()).collect(), ..Input::default() };
+        let imported = import::import(&input.read(&mut std::io::empty(), &AtomicBool::new(false))?, options)?;
+        let mut scenario = Scenario::from_import(&imported, &[], None)?;
+        scenario.warnings.extend(imported.warnings().map(warning));
+        Ok(scenario)
+    }
+
+    /// Parses the result of an import with the values of `--set` and `--strategy`. Findings point at the manifests.
+    pub(crate) fn from_import(
+        imported: &Imported,
+        overrides: &[String],
+        strategy: Option<&str>,
+    ) -> Result<Scenario, ScenarioError> {
+        let scenario = scenario::parse("<imported>", &imported.scenario, overrides, strategy)?;
+        Ok(scenario.with_locations(imported.places.clone()))
+    }
+
+    /// Reads a scenario file, such as a saved counterexample.
+    ///
+    /// # Errors
+    /// Returns every problem in the file, each with its location.
+    pub fn from_file(path: impl AsRef<Path>) -> Result<Scenario, ScenarioError> {
+        scenario::load(path.as_ref(), &[], None)
+    }
+}
+
+fn warning(message: &Message) -> Problem {
+    let separator = if message.place.is_empty() { "" } else { ": " };
+    let text = format!("{}{separator}{}", message.place, message.text);
+    message.help.iter().fold(Problem::warning(message.code, text, Place::Nowhere), Problem::help)
+}

@@ -1,0 +1,114 @@
+//! Reads a baseline file and compares a proof with it.
+
+use crate::config::escaped;
+use crate::prove::baseline::{Accepted, Baseline, plan_of};
+use crate::{BaselineFile, Proof, Verdict};
+
+/// The result of comparing a proof with a baseline.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct BaselineCheck {
+    /// `Refuted` if there is a regression, `Undecided` if one could be hidden, and otherwise `Holds`. If the baseline
+    /// has no entry for the scenario and strategy, this is the proof's own verdict.
+    pub verdict: Verdict,
+    /// The ways in which the proof is worse than the baseline, one line each.
+    pub regressions: Vec<String>,
+    /// Other remarks, such as that the result has improved. The wording may change between releases.
+    pub notes: Vec<String>,
+}
+
+/// The reason that a baseline cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum BaselineError {
+    /// The text is not a baseline file.
+    #[error(transparent)]
+    Invalid(#[from] serde_json::Error),
+    /// The file has this format version, which only a newer release can read.
+    #[error("unsupported baseline schema version {0}")]
+    Schema(u32),
+    /// The baseline was recorded with other proof options. Holds one line for each option that differs.
+    #[error("the baseline was recorded with different proof options: {}", .0.join("; "))]
+    OtherOptions(Vec<String>),
+}
+
+impl BaselineFile {
+    /// Parses a baseline file of this or an earlier release.
+    ///
+    /// # Errors
+    /// Fails if the text is not a baseline, or is in a newer format.
+    pub fn from_json(text: &str) -> Result<BaselineFile, BaselineError> {
+        let baseline: Baseline = serde_json::from_str(text)?;
+        match baseline.schema {
+            1 => Ok(BaselineFile::new(baseline, serde_json::from_str(text)?)),
+            other => Err(BaselineError::Schema(other)),
+        }
+    }
+
+    /// Compares a proof with the accepted result of its scenario and strategy, as `rollproof prove --baseline` does.
+    ///
+    /// ```
+    /// use rollproof::{BaselineFile, ProveOptions, Scenario, Verdict};
+    ///
+    /// let options = ProveOptions { faults: 0, bound: 0.2, ..Default::default() };
+    /// let scenario = Scenario::from_file("scenarios/book-ch18.toml")?;
+    /// let mut baseline = BaselineFile::default();
+    /// baseline.accept(&scenario.prove(&options)?);
+    ///
+    /// let worse = scenario.to_builder().set("app.web.pre_stop=0s").set("app.web.on_sigterm=exit").build()?;
+    /// assert_eq!(baseline.check(&worse.prove(&options)?)?.verdict, Verdict::Refuted);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if the accepted result comes from a proof with other options.
+    pub fn check(&self, proof: &Proof) -> Result<BaselineCheck, BaselineError> {
+        let now = Accepted::of(proof);
+        let Some(before) = self.comparable(&plan_of(proof), now.question())? else {
+            let note = "the baseline has no entry for this scenario and strategy; add one with --update-baseline";
+            return Ok(BaselineCheck { verdict: proof.verdict, regressions: Vec::new(), notes: vec![note.to_owned()] });
+        };
+        let regressions = self.regressions(proof);
+        let has_gaps = proof.caveats.open_gaps().next().is_some();
+        let verdict = match (regressions.is_empty(), proof.verdict) {
+            (false, _) => Verdict::Refuted,
+            (true, Verdict::Undecided) => Verdict::Undecided,
+            // A gap could hide a regression behind a failure that the baseline already has.
+            (true, Verdict::Refuted) if has_gaps => Verdict::Undecided,
+            (true, Verdict::Holds | Verdict::Refuted) => Verdict::Holds,
+        };
+        let mut notes = Vec::new();
+        if regressions.is_empty() {
+            let is_same = Accepted { asked: now.asked.clone(), ..before.clone() } == now;
+            notes.push(match is_same {
+                true => "the result matches the baseline".to_owned(),
+                false => "the result is better than the baseline; save it with --update-baseline".to_owned(),
+            });
+        }
+        if verdict == Verdict::Undecided && has_gaps {
+            let note = "input that is not simulated could hide a regression; fix it, or ignore it with --accept ID";
+            notes.push(note.to_owned());
+        }
+        let (theirs, own) = (escaped(before.model_version()), now.model_version());
+        if theirs != own {
+            notes.push(format!(
+                "the baseline was recorded with model version {theirs} and this is version {own}, so results may \
+                 differ for an unchanged scenario; save the new results with --update-baseline"
+            ));
+        }
+        if before.unfinished {
+            let note = "the baseline comes from an incomplete proof; replace it by running a complete proof with \
+                        --update-baseline";
+            notes.push(note.to_owned());
+        }
+        Ok(BaselineCheck { verdict, regressions, notes })
+    }
+
+    /// The entry called `plan`, if there is one. Fails if its options are not those in `question`.
+    pub(crate) fn comparable(&self, plan: &str, question: &str) -> Result<Option<&Accepted>, BaselineError> {
+        match self.baseline.plans.get(plan) {
+            Some(before) if before.question() != question => Err(BaselineError::OtherOptions(before.apart(question))),
+            entry => Ok(entry),
+        }
+    }
+}

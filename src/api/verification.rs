@@ -1,0 +1,123 @@
+//! Checks a proof certificate by repeating its runs.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::questions::with_work;
+use crate::prove::certificate::{Unusable, Verifier};
+use crate::prove::{Failed, NoJournal, Work};
+use crate::scenario::Own;
+use crate::{CertificateFile, ProveOptions, Scenario, SearchError};
+
+/// The result of checking a certificate.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Verification {
+    /// The first difference between the certificate and this check. `None` if the certificate is valid.
+    pub discrepancy: Option<String>,
+    /// How the certificate was checked.
+    pub method: VerificationMethod,
+    /// The number of batches of runs that were simulated.
+    pub batches: u64,
+    /// The number of runs in those batches.
+    pub runs: u64,
+}
+
+/// How a certificate was checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum VerificationMethod {
+    /// The embedded scenario does not have the recorded hash, so nothing was simulated.
+    Hash,
+    /// The recorded runs were repeated and compared.
+    RepeatedRuns,
+    /// The certificate is from an older model, so the proof was repeated and only the verdicts were compared.
+    NewProof,
+}
+
+impl Verification {
+    /// Whether the certificate is valid. A valid certificate can record any verdict, including `refuted`.
+    pub const fn is_valid(&self) -> bool {
+        self.discrepancy.is_none()
+    }
+}
+
+impl CertificateFile {
+    /// Repeats all runs of the certificate on all CPU cores, as `rollproof verify` does.
+    ///
+    /// ```
+    /// use rollproof::{CertificateFile, ProveOptions, Scenario};
+    ///
+    /// let scenario = Scenario::from_file("scenarios/book-ch18.toml")?;
+    /// let options = ProveOptions { faults: 0, bound: 0.2, ..Default::default() };
+    /// let json = rollproof::to_json(&CertificateFile::new(&scenario, &options, &scenario.prove(&options)?));
+    /// assert!(CertificateFile::from_json(&json)?.verify()?.is_valid());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Fails if this release cannot check the certificate, or if a run could not be completed.
+    pub fn verify(&self) -> Result<Verification, SearchError> {
+        self.verify_with(&Own::default())
+    }
+
+    /// Like [`verify`](Self::verify), for a proof that used the custom invariants, strategies or faults in `own`.
+    ///
+    /// # Errors
+    /// As `verify`.
+    pub fn verify_with(&self, own: &Own) -> Result<Verification, SearchError> {
+        let (scenario, options) = self.request(own).map_err(|why| SearchError::Mistaken(why.0))?;
+        Ok(with_work(|work| self.verify_using(&scenario, &options, 1, work))?)
+    }
+
+    /// The scenario and the options of the recorded proof.
+    pub(crate) fn request(&self, own: &Own) -> Result<(Scenario, ProveOptions), Unusable> {
+        let certificate = &self.certificate;
+        if certificate.is_of_older_model() { certificate.question_anew(own) } else { certificate.question_with(own) }
+    }
+
+    /// Repeats one in `every` batches of the proof that [`Self::request`] returned. Ignores the journal and the time
+    /// budget of `work`.
+    pub(crate) fn verify_using(
+        &self,
+        scenario: &Scenario,
+        options: &ProveOptions,
+        every: usize,
+        work: &Work<'_>,
+    ) -> Result<Verification, Failed> {
+        let certificate = &self.certificate;
+        if let discrepancy @ Some(_) = certificate.forged(scenario) {
+            return Ok(Verification { discrepancy, method: VerificationMethod::Hash, batches: 0, runs: 0 });
+        }
+        // The time budget ends at the same check as it did then, so that an incomplete proof can be verified too.
+        let checks = AtomicU64::new(0);
+        let over = &|| certificate.was_over(checks.fetch_add(1, Ordering::Relaxed));
+        let Work { jobs, progress, stop, .. } = *work;
+        let prove =
+            |journal| certificate.prove_again(scenario, options, &mut Work { jobs, progress, stop, over, journal });
+        let (mut no_journal, mut verifier) = (NoJournal, Verifier::new(certificate, every).with_risks(&self.risks));
+        if certificate.is_of_older_model() {
+            let proof = prove(&mut no_journal)?;
+            return Ok(Verification {
+                discrepancy: certificate.correction(&proof),
+                method: VerificationMethod::NewProof,
+                batches: proof.batches.len() as u64,
+                runs: proof.stages.iter().map(|stage| stage.tally.runs).sum(),
+            });
+        }
+        let repeated = prove(&mut verifier);
+        let discrepancy = match (verifier.differing.first(), repeated) {
+            (_, Err(failed @ (Failed::Stopped | Failed::Threads(_) | Failed::Journal(_)))) => return Err(failed),
+            (Some(batch), _) => {
+                Some(format!("running batch {batch} again gives a different result than the certificate records"))
+            }
+            // The repeated batches agree, so the run that cannot be reproduced comes from a skipped batch.
+            (None, Err(Failed::Broken { why, .. })) if every > 1 => {
+                Some(format!("a run recorded in the certificate cannot be reproduced: {why}"))
+            }
+            (None, Err(failed)) => return Err(failed),
+            (None, Ok(proof)) => certificate.disagreement(&proof).or_else(|| self.risks.disagreement(&proof)),
+        };
+        let method = VerificationMethod::RepeatedRuns;
+        Ok(Verification { discrepancy, method, batches: verifier.again, runs: verifier.runs })
+    }
+}

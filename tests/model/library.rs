@@ -1,0 +1,175 @@
+//! The operations at the crate root, as a team's test suite uses them.
+
+use std::path::Path;
+
+use rollproof::results::VerificationMethod;
+use rollproof::{
+    AdviseOptions, App, BaselineError, BaselineFile, CertificateFile, ImportOptions, Invariant, ProveOptions, Scenario,
+    SearchError, Verdict, to_json,
+};
+
+use crate::common::load;
+
+/// Three replicas with a PodDisruptionBudget, but no preStop hook.
+const WEB: &str = "scenarios/shop/web.yaml";
+
+fn web() -> Scenario {
+    Scenario::from_manifests(&[WEB], &ImportOptions::default()).expect("the manifest is valid")
+}
+
+fn few_seeds() -> ProveOptions {
+    ProveOptions { faults: 0, bound: 0.3, ..Default::default() }
+}
+
+#[test]
+fn a_failed_test_of_manifests_names_the_file_the_object_and_the_fix() {
+    let scenario = web();
+    let of_run = scenario.run(1).expect("it runs").ensure_holds();
+    let of_proof = scenario.prove(&few_seeds()).expect("it runs").ensure_holds();
+    for error in [of_run, of_proof].map(|result| result.expect_err("web has no preStop hook")) {
+        let text = format!("{error:?}");
+        assert_eq!(error.verdict(), Verdict::Refuted);
+        assert!(text.contains(&format!("\n{WEB}:")) && text.contains("Deployment shop/web"), "{text}");
+        assert!(text.contains("\n  fix: ") && text.contains("preStop"), "{text}");
+    }
+}
+
+#[test]
+fn an_undecided_run_fails_a_test_too() {
+    let scenario = load("book-ch18", &[]).with_law(Invariant::sometimes("never", |_| false));
+    let error = scenario.run(1).expect("it runs").ensure_holds().expect_err("the condition never occurs");
+    assert!(error.verdict() == Verdict::Undecided && error.to_string().contains("never"), "{error}");
+}
+
+#[test]
+fn missing_manifests_are_an_error() {
+    for paths in [&["scenarios/no-such-directory"][..], &[]] {
+        let error = Scenario::from_manifests(paths, &ImportOptions::default()).expect_err("nothing can be imported");
+        assert!(paths.iter().all(|path| format!("{error:?}").contains(path)), "{error}");
+    }
+}
+
+#[test]
+fn an_import_applies_the_facts_file_and_keeps_its_warnings() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    std::fs::copy(WEB, folder.path().join("web.yaml")).expect("the manifest is copied");
+    let facts = "[workload.'shop/web']\non_sigterm = 'drain'\n[workload.'shop/gone']\nstart_up = '5s'\n";
+    std::fs::write(folder.path().join(rollproof::import::FACTS_FILE), facts).expect("the file is written");
+    let scenario = Scenario::from_manifests(&[folder.path()], &ImportOptions::default()).expect("the input is valid");
+    assert!(rollproof::scenario::document(&scenario).contains("on_sigterm = \"drain\""));
+    assert!(scenario.warnings.to_string().contains("shop/gone"), "{}", scenario.warnings);
+}
+
+#[test]
+fn advice_fixes_imported_manifests_and_refuses_an_unknown_key_to_keep() {
+    let mut options = AdviseOptions::default();
+    options.seeds = 2;
+    let advice = web().advise(&options).expect("it runs");
+    assert!(advice.holds() && advice.places["web"].starts_with(WEB), "{advice:?}");
+    Scenario::from_toml(&advice.document).expect("it is valid").run(1).expect("it runs").ensure_holds().expect("holds");
+    options.keep = vec!["app.web.replicsa".to_owned()];
+    assert!(matches!(web().advise(&options), Err(SearchError::Mistaken(why)) if why.contains("replicsa")));
+}
+
+#[test]
+fn a_builder_from_a_scenario_changes_only_what_it_is_told_to() {
+    for scenario in [web(), load("book-ch18", &[])] {
+        assert_eq!(scenario.to_builder().build().expect("it is valid").hash, scenario.hash);
+        let changed = scenario.to_builder().app(App::new("extra")).strategy("gke-surge").build().expect("it is valid");
+        assert_eq!((changed.spec.apps.len(), changed.strategy.name()), (scenario.spec.apps.len() + 1, "gke-surge"));
+    }
+}
+
+#[test]
+fn a_certificate_verifies_until_it_is_changed() {
+    let scenario = load("book-ch18", &[]);
+    let proof = scenario.prove(&few_seeds()).expect("it runs");
+    let json = to_json(&CertificateFile::new(&scenario, &few_seeds(), &proof));
+    let verify = |json: &str| CertificateFile::from_json(json).expect("it parses").verify().expect("it runs");
+    let valid = verify(&json);
+    assert!(valid.is_valid() && valid.runs > 0 && valid.method == VerificationMethod::RepeatedRuns, "{valid:?}");
+    assert!(!verify(&json.replace("\"holds\"", "\"refuted\"")).is_valid());
+    let edited = verify(&json.replace("count = 3", "count = 4"));
+    assert_eq!((edited.is_valid(), edited.method), (false, VerificationMethod::Hash));
+}
+
+#[test]
+fn a_certificate_with_a_custom_invariant_needs_that_invariant() {
+    let scenario = load("book-ch18", &[]).with_law(Invariant::always("etcd has quorum", |it| it.etcd_margin() >= 0));
+    let file = CertificateFile::new(&scenario, &few_seeds(), &scenario.prove(&few_seeds()).expect("it runs"));
+    assert!(matches!(file.verify(), Err(SearchError::Mistaken(why)) if why.contains("etcd has quorum")));
+    assert!(file.verify_with(&scenario.own).expect("it runs").is_valid());
+}
+
+#[test]
+fn a_certificate_of_an_older_model_is_proved_again() {
+    let json = std::fs::read_to_string(Path::new("tests/released/stuck-pdb.json")).expect("the fixture exists");
+    let checked = CertificateFile::from_json(&json).expect("it parses").verify().expect("it runs");
+    assert_eq!((checked.is_valid(), checked.method), (true, VerificationMethod::NewProof));
+}
+
+#[test]
+fn a_baseline_accepts_known_failures_and_reports_new_ones() {
+    let prove = |overrides| load("no-prestop", overrides).prove(&few_seeds()).expect("it runs");
+    let (known, fixed) = (prove(&[]), prove(&["app.web.pre_stop=10s", "app.web.on_sigterm=drain"]));
+    let baseline_of = |proof| {
+        let mut baseline = BaselineFile::default();
+        baseline.accept(proof);
+        BaselineFile::from_json(&to_json(&baseline)).expect("it parses")
+    };
+    assert_eq!(BaselineFile::default().check(&known).expect("it is comparable").verdict, Verdict::Refuted);
+    assert_eq!(baseline_of(&known).check(&known).expect("it is comparable").verdict, Verdict::Holds);
+    let worse = baseline_of(&fixed).check(&known).expect("it is comparable");
+    assert_eq!((worse.verdict, worse.regressions[0].as_str()), (Verdict::Refuted, "verdict: was HOLDS, now REFUTED"));
+    let other = load("no-prestop", &[]).prove(&ProveOptions { bound: 0.4, ..few_seeds() }).expect("it runs");
+    let refused = baseline_of(&known).check(&other);
+    assert!(matches!(refused, Err(BaselineError::OtherOptions(lines)) if lines == ["bound: was 0.3, now 0.4"]));
+}
+
+#[test]
+fn an_invariant_sees_ready_nodes_and_the_steps_in_progress() {
+    let holds = |invariant| load("book-ch18", &[]).with_law(invariant).run(1).expect("it runs").ensure_holds().is_ok();
+    assert!(holds(Invariant::always("ready", |it| (1..=it.nodes()).contains(&it.ready_nodes()))));
+    assert!(holds(Invariant::eventually("a node is not ready", |it| it.ready_nodes() < it.nodes())));
+    assert!(holds(Invariant::eventually("a step runs", |it| it.steps_under_way() > 0)));
+    assert!(!holds(Invariant::always("a step always runs", |it| it.steps_under_way() > 0)));
+}
+
+#[cfg(feature = "proptest")]
+mod variations {
+    use proptest::strategy::{Strategy, ValueTree};
+    use proptest::test_runner::TestRunner;
+    use rollproof::Search;
+    use rollproof::cases::{cases_of, variations};
+
+    use super::*;
+
+    #[test]
+    fn every_variation_is_a_valid_scenario() {
+        let imported = Scenario::from_manifests(&["scenarios/shop"], &ImportOptions::default()).expect("it is valid");
+        let (generator, mut runner) = (variations(&imported), TestRunner::deterministic());
+        let mut generate = || generator.new_tree(&mut runner).expect("a value").current().build().expect("it is valid");
+        let hashes: std::collections::BTreeSet<String> = (0..30).map(|_| generate().hash).collect();
+        assert!(hashes.len() > 15, "{}", hashes.len());
+    }
+
+    #[test]
+    fn a_broken_invariant_shrinks_to_the_manifests_plus_one_change_and_replays() {
+        let invariant = || Invariant::always("two pods are ready", |state| state.ready("web") >= Some(2));
+        let unchanged = web().to_builder().set("app.web.pre_stop=10s").law(invariant()).build().expect("it is valid");
+        let is_broken = |outcome: rollproof::Outcome| outcome.reasons.iter().any(|it| it.law == "two pods are ready");
+        assert!(!is_broken(unchanged.run(1).expect("it runs")));
+
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        let search = Search::new("two-pods").folder(folder.path()).fewest_keys();
+        let searched = search.find(&cases_of(variations(&unchanged)), |case| {
+            proptest::prop_assert!(!is_broken(case.run()?));
+            Ok(())
+        });
+        let found = searched.expect_err("a pod can be deleted during a drain").found().expect("a case fails");
+        let replayed = Scenario::from_file(found.file.as_ref().expect("it is written")).expect("it is valid");
+        assert_eq!(replayed.faults.len(), 1, "{found}");
+        assert!(found.case.toml().contains("max_unavailable = 1"), "the PodDisruptionBudget is kept: {found}");
+        assert!(is_broken(replayed.with_law(invariant()).run(found.case.seed).expect("it runs")));
+    }
+}
