@@ -118,9 +118,11 @@ pub use sim::findings::Finding;
 pub use sim::outcome::{Outcome, Verdict};
 pub use sim::{InternalError as RunError, MODEL_VERSION};
 
-/// The types of the fields of [`Outcome`], [`Proof`], [`Advice`], [`Comparison`] and the stored files.
+/// The types of the fields of [`Outcome`], [`Proof`], [`Advice`], [`Comparison`] and other results.
 pub mod results {
     pub use crate::api::VerificationMethod;
+    #[cfg(feature = "proptest")]
+    pub use crate::api::{Found, Unsound};
     pub use crate::prove::advise::{Came, Fix, Needed, Remains, WithFaults};
     pub use crate::prove::baseline::{Accepted, Baseline};
     pub use crate::prove::certificate::Certificate;

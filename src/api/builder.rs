@@ -131,11 +131,9 @@ impl ScenarioBuilder {
         {
             put(table_at(&mut self.root, "strategy"), "name", text(&name));
         }
-        scenario::parse_with(
-            "built.toml",
-            &document(&self.root),
-            (&self.overrides, self.strategy.as_deref()),
-            &self.own,
-        )
+        let changes = (&self.overrides[..], self.strategy.as_deref());
+        let built = scenario::parse_with("built.toml", &document(&self.root), changes, &self.own)?;
+        // No such file exists, so findings must not point at it.
+        Ok(built.with_locations([]))
     }
 }

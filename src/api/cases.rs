@@ -8,7 +8,6 @@ use std::fmt;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::strategy::{BoxedStrategy, Union};
 
-pub use super::check::{Found, Unsound};
 use super::parts::{App, Fault, Pool, Traffic};
 use super::{Problems, ScenarioBuilder};
 use crate::scenario::{self, Scenario, document};
@@ -220,7 +219,7 @@ fn one_or_none(choices: Vec<String>) -> BoxedStrategy<Option<String>> {
 ///     proptest::prop_assert_eq!(case.scenario.faults.len(), 1);
 ///     Ok(())
 /// })?;
-/// # Ok::<(), rollproof::cases::Unsound>(())
+/// # Ok::<(), rollproof::results::Unsound>(())
 /// ```
 pub fn cases_of(builders: impl Strategy<Value = ScenarioBuilder> + 'static) -> BoxedStrategy<Case> {
     let built = |(builder, seed): (ScenarioBuilder, u64)| {

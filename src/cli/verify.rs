@@ -1,4 +1,4 @@
-//! `rollproof verify`: whether a certificate still holds.
+//! `rollproof verify`: checks a proof certificate by repeating its runs.
 
 use rollproof::prove::certificate::Certificate;
 use rollproof::prove::{NoJournal, Work};

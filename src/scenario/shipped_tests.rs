@@ -1,4 +1,4 @@
-//! Tests of the scenarios that come with the program.
+//! Tests of the built-in scenarios and the scenario JSON Schema.
 
 use std::path::PathBuf;
 
@@ -27,7 +27,7 @@ fn sound(name: &str, overrides: &[&str]) -> Scenario {
     read(name, overrides, None).unwrap_or_else(|refused| panic!("{name}: {refused}"))
 }
 
-/// A file as JSON, for the schema.
+/// Converts TOML to JSON, for validation against the schema.
 fn as_json(text: &str) -> Json {
     toml::from_str::<toml::Value>(text).ok().and_then(|value| serde_json::to_value(value).ok()).expect("sound TOML")
 }
@@ -53,7 +53,7 @@ fn every_shipped_scenario_is_in_the_list_and_loads_without_a_warning() {
     assert_eq!(found, listed, "the list in src/scenario/shipped.rs lacks a file of scenarios/");
     for name in names() {
         let scenario = sound(name, &[]);
-        // A planted flaw may be one that a look at the file already finds.
+        // A scenario with a deliberate flaw may already get a warning when it is loaded.
         let planted = name.starts_with("flaws/") && !name.ends_with("-repaired");
         assert!(planted || scenario.warnings.is_empty(), "{name}: {}", scenario.warnings);
         assert_eq!(scenario.name, name.rsplit('/').next().unwrap_or(name));
@@ -188,7 +188,7 @@ fn the_book_is_what_the_chapter_says() {
     assert_eq!((spec.horizon, spec.tail), (Span::mins(24 * 60), Span::mins(1)));
 }
 
-/// The first app of the book with these overrides.
+/// The first workload and the PodDisruptionBudgets of scenario `book-ch18` with these overrides.
 fn web(overrides: &[&str]) -> (AppSpec, Vec<BudgetSpec>) {
     let spec = sound("book-ch18", overrides).spec;
     (spec.apps.iter().next().cloned().expect("the app"), spec.budgets.clone())

@@ -4,7 +4,8 @@ use rollproof::base::Version;
 use rollproof::config::quantity;
 use serde_json::{Value as Json, json};
 
-/// What of the value the schema forbids, for the keywords of draft-07 that ours uses; `root` is the whole schema.
+/// Validates `value` against `schema` and describes the first violation. Supports only the draft-07 keywords that the
+/// scenario schema uses. `root` is the whole schema, for `$ref`.
 pub fn mismatch(root: &Json, schema: &Json, value: &Json) -> Option<String> {
     let fields = schema.as_object()?;
     fields.iter().find_map(|(keyword, wanted)| {
@@ -73,7 +74,7 @@ fn has_type(wanted: &Json, value: &Json) -> bool {
     }
 }
 
-/// The few patterns that the schema uses, decided by the readers that they stand for.
+/// Evaluates the schema's few regex patterns by calling the parser that each one describes.
 fn matches_pattern(pattern: &str, text: &str) -> bool {
     match pattern {
         _ if pattern.starts_with(r"^\s*(0|") => quantity::span(text).is_ok(),

@@ -1,4 +1,4 @@
-//! The published schema of a run's JSON: what runs write is valid by it, and what is not a result is not.
+//! The published JSON Schema of a run's result accepts real results and rejects malformed ones.
 
 use serde_json::Value as Json;
 
