@@ -14,12 +14,11 @@ use serde::Serialize;
 
 use super::answer;
 use super::args::{Advise, Args};
-use super::exit::{Exit, Failure};
+use super::exit::{Exit, Failure, failure};
 use super::init;
 use super::patch;
 use super::plan::Source;
 use super::progress::Told;
-use super::prove::failure;
 use super::terminal::Terminal;
 
 /// The simulation events to spend on confirming the changes unless --seeds is given: a few seconds of CPU time.

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::aliases::{self, Scope};
 use super::args::{Args, Form, Kind, List, SchemaOf, Show};
-use super::exit::{Exit, Failure};
+use super::exit::{Exit, Failure, unknown};
 use super::scenarios;
 use super::terminal::Terminal;
 
@@ -203,21 +203,4 @@ pub(crate) fn schema(of: SchemaOf, terminal: &mut Terminal) -> Result<Exit, Fail
     };
     terminal.print(&format!("{schema:#}\n"))?;
     Ok(Exit::Holds)
-}
-
-/// Fails if no upgrade strategy has this name, and suggests the closest one.
-pub(crate) fn known_strategy(name: &str) -> Result<(), Failure> {
-    match catalog::find(name) {
-        Ok(_) => Ok(()),
-        Err(error) => Err(unknown("strategy", &error.name, error.nearest, "rollproof list strategies")),
-    }
-}
-
-/// The error for an unknown name. Suggests `meant` if given, or else the command `where_to_look`.
-pub(super) fn unknown(what: &str, name: &str, meant: Option<&str>, where_to_look: &str) -> Failure {
-    let help = match meant {
-        Some(meant) => format!("did you mean `{meant}`?"),
-        None => format!("run `{where_to_look}` to see the valid names"),
-    };
-    Failure::Input(format!("error: unknown {what} `{}`\n  help: {help}", escaped(name)))
 }

@@ -10,10 +10,9 @@ use rollproof::report::safe::escaped;
 use rollproof::report::{class_csv, class_text, json};
 
 use super::args::Form;
-use super::exit::Failure;
+use super::exit::{Failure, failure};
 use super::lab::{Desk, PLAN};
 use super::progress::Counted;
-use super::prove::failure;
 use super::terminal::Terminal;
 
 /// Prints the status of the labs in `dir`, which is the directory of one lab, one student or a whole class.

@@ -15,15 +15,14 @@ use rollproof::sim::MODEL_VERSION;
 use serde_json::json;
 
 use super::args::{Args, Compare, Plan};
-use super::exit::{Exit, Failure};
+use super::exit::{Exit, Failure, failure};
 use super::files::{RunFolder, slug};
 use super::journal::FileJournal;
-use super::merge::Joined;
+use super::part::{self, Joined};
 use super::plan::{self, Source};
 use super::progress::Told;
-use super::prove::failure;
 use super::terminal::Terminal;
-use super::{answer, catalogue, index, part};
+use super::{answer, index};
 
 /// The subdirectory that gets each variant's scenario.
 const VARIANTS: &str = "variants";
@@ -168,7 +167,7 @@ pub(super) fn refusal(refused: Refused) -> Failure {
 }
 
 fn read(asked: &Compare, terminal: &Terminal) -> Result<Input, Failure> {
-    asked.strategies.iter().try_for_each(|name| catalogue::known_strategy(name))?;
+    asked.strategies.iter().try_for_each(|name| plan::known_strategy(name))?;
     let source = Source::of(&asked.plan, terminal)?;
     let mut request = Request::default();
     (request.strategies, request.vary, request.load) = (asked.strategies.clone(), asked.vary.clone(), asked.plan.load);

@@ -5,9 +5,14 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use rollproof::config::Record;
+use rollproof::prove::Failed;
 use rollproof::report::safe::escaped;
 use rollproof::sim::outcome::Verdict;
+use rollproof::world::cluster::begin::NeverHealthy;
 use serde_json::{Map, Value, json};
+
+/// The name of the journal in a result directory. It is defined here because a failure to write the journal names it.
+pub(crate) const JOURNAL_FILE: &str = "state.jsonl";
 
 /// The exit code of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,6 +149,36 @@ impl fmt::Display for Failure {
     }
 }
 
+/// Converts the error of a multi-run search into a command failure.
+pub(crate) fn failure(failed: Failed) -> Failure {
+    match failed {
+        Failed::Broken { why, never_healthy: true, .. } => {
+            Failure::Input(format!("error: {}\n  help: {}", escaped(&why), NeverHealthy::fix_for(&why)))
+        }
+        Failed::Broken { why, seed, faults, .. } => {
+            let fault = |keys: &Vec<(String, String)>| {
+                keys.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
+            };
+            let with: Vec<String> = faults.iter().map(fault).collect();
+            let with = if with.is_empty() { String::new() } else { format!(" with [[fault]] {}", with.join("; ")) };
+            Failure::Internal { message: format!("{why}{with}"), seed: Some(seed) }
+        }
+        Failed::Limit { .. } => Failure::Undecided(failed.to_string()),
+        Failed::Stopped => Failure::Interrupted("the simulation stopped before it produced a result".to_owned()),
+        Failed::Journal(why) => Failure::output(JOURNAL_FILE, &why),
+        _ => Failure::Internal { message: failed.to_string(), seed: None },
+    }
+}
+
+/// The error for an unknown name. Suggests `meant` if given, or else the command `where_to_look`.
+pub(crate) fn unknown(what: &str, name: &str, meant: Option<&str>, where_to_look: &str) -> Failure {
+    let help = match meant {
+        Some(meant) => format!("did you mean `{meant}`?"),
+        None => format!("run `{where_to_look}` to see the valid names"),
+    };
+    Failure::unknown(what, name, &help)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -168,5 +203,18 @@ mod tests {
         assert_eq!(first, Some("error: cannot write `out\\u{1b}[2J/result.json`: disk full"));
         let told = Failure::Internal { message: "conservation broke".to_owned(), seed: Some(8123) }.to_string();
         assert!(told.contains("conservation broke") && told.contains("seed 8123"), "{told}");
+    }
+
+    #[test]
+    fn a_broken_invariant_is_ours_and_a_cluster_that_was_never_healthy_is_not() {
+        let broken = |never_healthy| {
+            let faults = vec![vec![("kind".to_owned(), "\"api-cut\"".to_owned())]];
+            failure(Failed::Broken { why: "two leaders".to_owned(), seed: 3, faults, never_healthy })
+        };
+        assert_eq!(broken(false).exit() as u8, 70);
+        assert!(broken(false).to_string().contains("seed 3") && broken(false).to_string().contains("api-cut"));
+        assert_eq!(broken(true).exit() as u8, 2);
+        assert_eq!(failure(Failed::Stopped).exit() as u8, 130);
+        assert_eq!(failure(Failed::Journal("full".to_owned())).exit() as u8, 5);
     }
 }

@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::path::{Component, Path, PathBuf};
 
 use rollproof::config::{no_text, utf16};
+use rollproof::report::formats::{Format, Found, Origin};
 
 use super::exit::Failure;
 
@@ -200,6 +201,21 @@ pub(crate) fn slug(name: &str) -> String {
         }
         _ => slug,
     }
+}
+
+/// Writes the report formats requested with `--write`.
+pub(crate) fn also(
+    folder: &RunFolder,
+    asked: &[&'static Format],
+    found: Found<'_>,
+    origin: Origin<'_>,
+) -> Result<(), Failure> {
+    for format in asked {
+        if let Some(text) = (format.render)(found, origin) {
+            folder.write(format.file, text.as_bytes())?;
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

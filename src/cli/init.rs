@@ -8,8 +8,7 @@ use rollproof::report::safe::escaped;
 use rollproof::scenario::shipped;
 
 use super::args::Init;
-use super::catalogue::unknown;
-use super::exit::{Exit, Failure};
+use super::exit::{Exit, Failure, unknown};
 use super::files::{RunFolder, is_taken};
 use super::terminal::Terminal;
 

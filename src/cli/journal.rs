@@ -14,10 +14,7 @@ use rollproof::prove::{Journal, Violations};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::exit::Failure;
-
-/// Name of the journal file in a result directory.
-pub(crate) const NAME: &str = "state.jsonl";
+use super::exit::{Failure, JOURNAL_FILE};
 
 /// Completed batches or runs by name, backed by an append-only file.
 pub(crate) struct FileJournal<T> {
@@ -42,7 +39,7 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
     ) -> Result<FileJournal<T>, Failure> {
         let mut known = BTreeMap::new();
         let file = folder.map_err(Failure::clone).and_then(|folder| {
-            let path = folder.join(NAME);
+            let path = folder.join(JOURNAL_FILE);
             if path.is_symlink() {
                 return Err(Failure::output(path, &"the path is a symbolic link, which rollproof does not follow"));
             }
@@ -89,13 +86,13 @@ impl<T: DeserializeOwned + Serialize> FileJournal<T> {
 /// The request recorded in the journal in `folder`, or `None` if there is no journal.
 pub(crate) fn question_in(folder: &Path) -> Option<String> {
     let mut line = String::new();
-    BufReader::new(File::open(folder.join(NAME)).ok()?).read_line(&mut line).ok()?;
+    BufReader::new(File::open(folder.join(JOURNAL_FILE)).ok()?).read_line(&mut line).ok()?;
     line.strip_suffix('\n').map(str::to_owned)
 }
 
 /// The completed batches or runs in the journal in `folder`.
 pub(crate) fn found_in<T: DeserializeOwned>(folder: &Path) -> BTreeMap<String, T> {
-    let text = std::fs::read_to_string(folder.join(NAME)).unwrap_or_default();
+    let text = std::fs::read_to_string(folder.join(JOURNAL_FILE)).unwrap_or_default();
     let asked = text.lines().next().unwrap_or_default();
     read(&text, asked).0
 }
@@ -212,7 +209,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("there is room");
         kept(folder.path(), 1);
         kept(folder.path(), 2);
-        let path = folder.path().join(NAME);
+        let path = folder.path().join(JOURNAL_FILE);
         let whole = std::fs::read(&path).expect("it is there");
         std::fs::write(&path, &whole[..whole.len() - 3]).expect("it can be cut");
         let journal = FileJournal::<StoredBatch>::open(Ok(folder.path()), "{}", true).expect("it opens");

@@ -11,9 +11,8 @@ use rollproof::scenario::{self, Scenario};
 
 use super::args::{Args, Form, LabAction, Labs};
 use super::class;
-use super::exit::{Exit, Failure};
+use super::exit::{Exit, Failure, failure};
 use super::files::{RunFolder, is_taken};
-use super::prove::failure;
 use super::terminal::Terminal;
 
 /// The scenario file that the student edits in a lab directory.

@@ -2,109 +2,18 @@
 //!
 //! The original command resumes from the shards' journals and runs whatever they lack. A missing shard is an error.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::Path;
 
 use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
-use rollproof::scenario::Scenario;
-use rollproof::scenario::grid::Grid;
-use rollproof::sim::MODEL_VERSION;
-use serde::de::DeserializeOwned;
-use serde_json::{Map, Value};
 
 use super::args::{self, Args, Command, Merge};
 use super::compare::compare_with;
 use super::exit::{Exit, Failure};
-use super::journal::found_in;
-use super::part::{self, Found, NOTE};
+use super::part::{self, Found, Joined, NOTE, differing};
 use super::prove::prove_with;
 use super::terminal::Terminal;
-
-/// The combined results of all shards of one request.
-pub(crate) struct Joined<T> {
-    /// The first shard's directory, for error messages.
-    folder: PathBuf,
-    question: String,
-    plans: Vec<Scenario>,
-    grid: Option<Grid>,
-    found: BTreeMap<String, T>,
-}
-
-impl<T: DeserializeOwned> Joined<T> {
-    fn of(parts: &[Found]) -> Result<Joined<T>, Failure> {
-        let first = &parts[0];
-        let plans = first.note.plans.iter().map(|plan| plan.read().ok()).collect::<Option<Vec<Scenario>>>();
-        Ok(Joined {
-            folder: first.folder.clone(),
-            question: first.question.clone(),
-            plans: plans.ok_or_else(|| part::unusable(&first.folder.join(NOTE)))?,
-            grid: first.note.grid.clone(),
-            found: parts.iter().flat_map(|part| found_in(&part.folder)).collect(),
-        })
-    }
-}
-
-impl<T> Joined<T> {
-    /// The request that the shards were run for, as one line of JSON.
-    pub(crate) fn question(&self) -> &str {
-        &self.question
-    }
-
-    /// How a comparison's variants were derived, if the shards say so.
-    pub(crate) const fn grid(&self) -> Option<&Grid> {
-        self.grid.as_ref()
-    }
-
-    /// The base scenario and, for a comparison, its variants.
-    pub(crate) fn plans(&self) -> Result<(Scenario, &[Scenario]), Failure> {
-        let (first, others) = self.plans.split_first().ok_or_else(|| part::unusable(&self.folder.join(NOTE)))?;
-        Ok((first.clone(), others))
-    }
-
-    /// The shards' results for this request. The results of an earlier release are dropped and computed again.
-    pub(crate) fn found(self, question: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
-        if self.question == question {
-            return Ok(self.found);
-        }
-        if let Some(Release { model, program }) = earlier_release(&self.question, question) {
-            let program = program.map(|number| number.to_string()).join(".");
-            terminal.note(&format!(
-                "note: the shards were run by rollproof {program} with model version {model}, and this is {} with \
-                 model version {MODEL_VERSION}; all of their runs are repeated here",
-                env!("CARGO_PKG_VERSION")
-            ));
-            return Ok(BTreeMap::new());
-        }
-        Err(Failure::Input(format!(
-            "error: shard `{}` was created by a different version of rollproof: {}\n  help: merge the shards with \
-             that version, or run them again with this version",
-            escaped(&self.folder.to_string_lossy()),
-            differing(&self.question, question)
-        )))
-    }
-}
-
-/// The versions that a stored request records.
-#[derive(PartialEq, PartialOrd)]
-struct Release {
-    model: u32,
-    /// Major, minor and patch version.
-    program: [u32; 3],
-}
-
-/// The release that wrote a stored request, if it is earlier than this one and nothing else differs.
-fn earlier_release(stored: &str, current: &str) -> Option<Release> {
-    let split = |request: &str| {
-        let mut fields = serde_json::from_str::<Map<String, Value>>(request).ok()?;
-        let model = fields.remove("model")?.as_str()?.parse().ok()?;
-        let program = fields.remove("program")?;
-        let mut numbers = program.as_str()?.split(['.', '-']).map(|number| number.parse().ok());
-        Some((Release { model, program: [numbers.next()??, numbers.next()??, numbers.next()??] }, fields))
-    };
-    let ((release, request), (own_release, own_request)) = (split(stored)?, split(current)?);
-    (release < own_release && request == own_request).then_some(release)
-}
 
 /// Checks that the shards are complete and belong together, then resumes their command from their results.
 pub(crate) fn merge(args: &Args, asked: &Merge, terminal: &mut Terminal) -> Result<Exit, Failure> {
@@ -159,19 +68,5 @@ fn mixed(first: &Found, other: &Found) -> String {
          shard count and rollproof version",
         escaped(&first.folder.to_string_lossy()),
         escaped(&other.folder.to_string_lossy()),
-    )
-}
-
-/// Describes how two stored JSON requests differ.
-fn differing(one: &str, other: &str) -> String {
-    let [one, other] = [one, other].map(|text| serde_json::from_str::<Map<String, Value>>(text).unwrap_or_default());
-    if one.contains_key("plans") != other.contains_key("plans") {
-        return "one shard is from `prove` and the other from `compare`".to_owned();
-    }
-    let keys: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
-    let differ = keys.into_iter().filter(|key| one.get(*key) != other.get(*key));
-    format!(
-        "the shards were run with different inputs: {}",
-        differ.map(|key| escaped(key).into_owned()).collect::<Vec<_>>().join(", ")
     )
 }

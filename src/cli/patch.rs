@@ -10,10 +10,9 @@ use rollproof::report::patch_text::Procedure;
 use rollproof::scenario::Scenario;
 
 use super::args::Plan;
-use super::exit::Failure;
+use super::exit::{Failure, failure};
 use super::files::RunFolder;
 use super::plan::{Manifests, Source};
-use super::prove::failure;
 
 /// The most kubectl commands that are printed instead of the script that contains them.
 const COMMANDS_MAX: usize = 4;

@@ -10,10 +10,10 @@ use rollproof::report::formats::reproduce;
 use rollproof::report::safe::escaped;
 use rollproof::scenario::shipped::{self, Shipped};
 use rollproof::scenario::{self, Scenario};
+use rollproof::strategy::catalog;
 
 use super::args::Plan;
-use super::catalogue;
-use super::exit::Failure;
+use super::exit::{Failure, unknown};
 use super::files::RunFolder;
 use super::manifests;
 use super::stdin;
@@ -146,7 +146,7 @@ impl Source {
     /// Parses the scenario and applies the command-line options in `plan`.
     pub(crate) fn scenario(&self, plan: &Plan) -> Result<Scenario, Failure> {
         if let Some(name) = &plan.strategy {
-            catalogue::known_strategy(name)?;
+            known_strategy(name)?;
         }
         let strategy = plan.strategy.as_deref();
         let mut overrides = plan.overrides.clone();
@@ -267,4 +267,12 @@ pub(crate) fn given(plan: &Plan) -> Vec<String> {
     words.extend(plan.accept.iter().flat_map(|id| ["--accept".to_owned(), id.clone()]));
     words.extend(plan.strict.then(|| "--strict".to_owned()));
     words
+}
+
+/// Fails if no upgrade strategy has this name, and suggests the closest one.
+pub(crate) fn known_strategy(name: &str) -> Result<(), Failure> {
+    match catalog::find(name) {
+        Ok(_) => Ok(()),
+        Err(error) => Err(unknown("strategy", &error.name, error.nearest, "rollproof list strategies")),
+    }
 }

@@ -16,22 +16,19 @@ use rollproof::report::text::Style;
 use rollproof::report::{json, prove_text, quiet_plot, risk_plot};
 use rollproof::scenario::{self, Scenario};
 use rollproof::sim::MODEL_VERSION;
-use rollproof::world::cluster::begin::NeverHealthy;
 use serde_json::json;
 
 use super::advise;
 use super::answer;
 use super::args::{Args, Form, Prove};
 use super::baseline;
-use super::exit::{Exit, Failure};
-use super::files::RunFolder;
+use super::exit::{Exit, Failure, failure};
+use super::files::{RunFolder, also};
 use super::index;
 use super::journal::{FileJournal, StoredBatch};
-use super::merge::Joined;
-use super::part;
+use super::part::{self, Joined};
 use super::plan::{self, load};
 use super::progress::Told;
-use super::run::also;
 use super::stages::{Listening, Stages};
 use super::terminal::Terminal;
 
@@ -230,27 +227,6 @@ fn search(
     })
 }
 
-/// Converts the error of a multi-run search into a command failure.
-pub(crate) fn failure(failed: Failed) -> Failure {
-    match failed {
-        Failed::Broken { why, never_healthy: true, .. } => {
-            Failure::Input(format!("error: {}\n  help: {}", escaped(&why), NeverHealthy::fix_for(&why)))
-        }
-        Failed::Broken { why, seed, faults, .. } => {
-            let fault = |keys: &Vec<(String, String)>| {
-                keys.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
-            };
-            let with: Vec<String> = faults.iter().map(fault).collect();
-            let with = if with.is_empty() { String::new() } else { format!(" with [[fault]] {}", with.join("; ")) };
-            Failure::Internal { message: format!("{why}{with}"), seed: Some(seed) }
-        }
-        Failed::Limit { .. } => Failure::Undecided(failed.to_string()),
-        Failed::Stopped => Failure::Interrupted("the simulation stopped before it produced a result".to_owned()),
-        Failed::Journal(why) => Failure::output(super::journal::NAME, &why),
-        _ => Failure::Internal { message: failed.to_string(), seed: None },
-    }
-}
-
 /// The command that replays the counterexample. Empty if there is none.
 fn reproduce(folder: &RunFolder, proof: &Proof) -> Vec<String> {
     let Some(found) = &proof.counterexample else { return Vec::new() };
@@ -299,22 +275,4 @@ fn keep(folder: &RunFolder, proof: &Proof, style: &Style) -> Result<(), Failure>
         folder.write("sweep.png", &pictures.png().map_err(defect)?)?;
     }
     folder.write("result.json", json::render(proof).as_bytes())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_broken_invariant_is_ours_and_a_cluster_that_was_never_healthy_is_not() {
-        let broken = |never_healthy| {
-            let faults = vec![vec![("kind".to_owned(), "\"api-cut\"".to_owned())]];
-            failure(Failed::Broken { why: "two leaders".to_owned(), seed: 3, faults, never_healthy })
-        };
-        assert_eq!(broken(false).exit() as u8, 70);
-        assert!(broken(false).to_string().contains("seed 3") && broken(false).to_string().contains("api-cut"));
-        assert_eq!(broken(true).exit() as u8, 2);
-        assert_eq!(failure(Failed::Stopped).exit() as u8, 130);
-        assert_eq!(failure(Failed::Journal("full".to_owned())).exit() as u8, 5);
-    }
 }

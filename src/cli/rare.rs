@@ -6,10 +6,9 @@ use rollproof::report::safe::escaped;
 use rollproof::report::{json, rare_text};
 
 use super::args::{Args, Form, Rare};
-use super::exit::{Exit, Failure};
+use super::exit::{Exit, Failure, failure};
 use super::plan::load;
 use super::progress::Told;
-use super::prove::failure;
 use super::terminal::Terminal;
 
 /// Estimates the probability of the requested failure and prints the result.

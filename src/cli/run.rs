@@ -2,7 +2,7 @@
 
 use rollproof::prove::review;
 use rollproof::report::figures::clock;
-use rollproof::report::formats::{Format, Found, Origin, reproduce};
+use rollproof::report::formats::{Found, Origin, reproduce};
 use rollproof::report::text::{Read, Style};
 use rollproof::report::{json, text, timeline};
 use rollproof::scenario::Scenario;
@@ -14,7 +14,7 @@ use super::advise;
 use super::answer;
 use super::args::{Args, Run};
 use super::exit::{Exit, Failure};
-use super::files::RunFolder;
+use super::files::{RunFolder, also};
 use super::index;
 use super::plan::{self, load};
 use super::progress::Progress;
@@ -110,21 +110,6 @@ fn keep(folder: &RunFolder, finished: &sim::Finished, document: &str) -> Result<
         folder.write("timeline.png", &timeline::png(outcome, trace).map_err(defect)?)?;
     }
     folder.write("result.json", json::render(outcome).as_bytes())
-}
-
-/// Writes the report formats requested with `--write`.
-pub(crate) fn also(
-    folder: &RunFolder,
-    asked: &[&'static Format],
-    found: Found<'_>,
-    origin: Origin<'_>,
-) -> Result<(), Failure> {
-    for format in asked {
-        if let Some(text) = (format.render)(found, origin) {
-            folder.write(format.file, text.as_bytes())?;
-        }
-    }
-    Ok(())
 }
 
 /// The command that repeats this run. `plan` holds the arguments that select the scenario.

@@ -10,10 +10,9 @@ use rollproof::{CertificateFile, MODEL_VERSION, Verification};
 use serde_json::json;
 
 use super::args::{Args, Form, Verify};
-use super::exit::{Exit, Failure};
+use super::exit::{Exit, Failure, failure};
 use super::files::text;
 use super::progress::Told;
-use super::prove::failure;
 use super::stages::Stages;
 use super::terminal::Terminal;
 

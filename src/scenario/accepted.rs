@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::lower::Lower;
+use super::context::Lower;
 use super::{ObjectName, Scenario};
 use crate::base::{Id, IdVec, IntOrPercent};
 use crate::config::{Item, Problem, code, nearest};

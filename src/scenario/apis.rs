@@ -1,7 +1,7 @@
 //! `app.NAME.uses_apis`: deprecated API versions that a workload calls, and warnings if the upgrade removes them.
 
 use super::app::ReadApp;
-use super::lower::Lower;
+use super::context::Lower;
 use crate::base::Version;
 use crate::config::{Diagnostics, Item, Problem, code, nearest};
 use crate::world::behaviour::removed_apis::{REMOVED_APIS, RemovedApi, removed_api};

@@ -3,8 +3,8 @@
 use super::apis;
 use super::app_records::{APP, FLAW, HPA, NONE_SOURCE, PROBE, ROUTERS, SIDECAR, VOLUME};
 use super::budget::{self, Demand};
+use super::context::Lower;
 use super::layout::PodKeys;
-use super::lower::Lower;
 use super::pool::ReadPool;
 use super::rollout_records::{DAEMON_ROLLOUT, ROLLOUT, STATEFUL_ROLLOUT};
 use super::section::{Fields, reference};

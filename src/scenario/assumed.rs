@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json, json};
 
-use super::lower::Lower;
-use super::schema::closed;
+use super::context::{Lower, closed};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Place, Reader, SourceId, Table, Value, ValueKind};
 

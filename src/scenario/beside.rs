@@ -1,6 +1,6 @@
 //! `[[actor]]`: other automation that runs during the upgrade, such as an autoscaler or descheduler.
 
-use super::lower::{Lower, quoted};
+use super::context::{Lower, quoted};
 use crate::config::{Item, Problem, Reader, Values, code, resolved};
 use crate::strategy::Actor;
 use crate::strategy::beside::{BesideEntry, CATALOG, find};

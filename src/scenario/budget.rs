@@ -2,7 +2,7 @@
 
 use super::app::ReadApp;
 use super::app_records::BUDGET;
-use super::lower::{Lower, quoted};
+use super::context::{Lower, quoted};
 use super::section::{Fields, reference};
 use crate::base::{Id, IntOrPercent};
 use crate::config::printed::printed_value;

@@ -3,6 +3,11 @@
 use crate::config::{Table, ValueKind};
 use crate::strategy::managed::Provider;
 
+/// The key in `[cluster.control_plane]` that names the provider.
+pub(super) const KEY: &str = "managed";
+pub(super) const PROVIDERS: [(&str, Provider); 3] =
+    [("eks", Provider::Eks), ("gke", Provider::Gke), ("aks", Provider::Aks)];
+
 /// A cloud provider with a managed Kubernetes service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cloud {
@@ -35,7 +40,7 @@ impl Cloud {
     /// The cloud of the scenario's strategy, or else of the provider that runs its control plane.
     pub(super) fn of(root: &Table) -> Option<Cloud> {
         let name = tool(root)?;
-        match Provider::of_strategy(name).or_else(|| super::managed::named_in(root))? {
+        match Provider::of_strategy(name).or_else(|| named_in(root))? {
             Provider::Eks if name.starts_with("eks-auto") => Some(Cloud::AutoMode),
             Provider::Eks => Some(Cloud::Amazon),
             Provider::Gke => Some(Cloud::Google),
@@ -77,4 +82,15 @@ impl Cloud {
         };
         (preset, WHY)
     }
+}
+
+/// The provider that a scenario names, for the defaults that are chosen before its `[cluster]` is read.
+fn named_in(root: &Table) -> Option<Provider> {
+    let mut table = root;
+    for key in ["cluster", "control_plane"] {
+        let ValueKind::Table(inner) = &table.get(key)?.kind else { return None };
+        table = inner;
+    }
+    let ValueKind::String(name) = &table.get(KEY)?.kind else { return None };
+    PROVIDERS.into_iter().find(|(known, _)| known == name).map(|(_, provider)| provider)
 }

@@ -1,8 +1,9 @@
 //! `[cluster]`: Kubernetes versions, the control plane, etcd and component latencies.
 
 use super::balancer_records::API_BALANCERS;
+use super::cloud;
+use super::context::Lower;
 use super::layout::GroupKeys;
-use super::lower::Lower;
 use super::managed;
 use super::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, ETCD_VERSION_SOURCE, TIMINGS};
 use super::pool::{group, machine};
@@ -159,7 +160,7 @@ fn plane(
     let empty = Table::empty(item.place());
     let mut reader = item.table().unwrap_or_else(|| Reader::new(&empty, lower.problems));
     let own = Fields::read(&CONTROL_PLANE, &mut reader);
-    let (keys, provider) = (GroupKeys::read(&mut reader), reader.optional(managed::KEY));
+    let (keys, provider) = (GroupKeys::read(&mut reader), reader.optional(cloud::KEY));
     let managed = managed::read(&provider);
     let balancer = API_BALANCERS.read(&reader.optional("load_balancer"));
     let server = Fields::within(&API_SERVER, &reader.optional("api_server"));
@@ -175,7 +176,7 @@ fn plane(
     reader.finish();
     let page = &mut lower.page;
     page.table("[cluster.control_plane]", &own.lines());
-    page.given(managed::KEY, &provider);
+    page.given(cloud::KEY, &provider);
     page.lines(&nodes.keys.lines);
     page.table("[cluster.control_plane.load_balancer]", &balancer.lines());
     page.table("[cluster.control_plane.api_server]", &server.lines());

@@ -3,7 +3,7 @@
 //! `target = "each"` creates one fault per possible target. With `at` they all fire together, as a common-cause
 //! failure; with `every` each target fails independently.
 
-use super::lower::{Lower, quoted};
+use super::context::{Lower, quoted};
 use crate::base::{Ratio, Span, Time};
 use crate::config::quantity::{LONGEST, span};
 use crate::config::{Item, Problem, Reader, code, resolved};

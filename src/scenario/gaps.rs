@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
-use super::lower::Lower;
-use super::schema::closed;
+use super::context::{Lower, closed};
 use crate::config::{Item, Problem, Reader, code, nearest};
 
 /// Input that could not be simulated and could hide a violation. Unless it is accepted, the verdict cannot be `holds`.

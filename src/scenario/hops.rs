@@ -1,6 +1,6 @@
 //! `strategy.hops` and `strategy.hop_nodes`: the intermediate versions of an upgrade across several minor versions.
 
-use super::lower::Lower;
+use super::context::Lower;
 use crate::base::Version;
 use crate::config::{Place, Problem, Reader, ValueKind, code};
 use crate::strategy::{Refusal, each_minor, walk_check};

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use super::{Scenario, cloud, managed};
+use super::{Scenario, cloud};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Key, Override, Place, Table, Value, ValueKind};
 use crate::strategy::managed::Provider;
 
-const MANAGED: [&str; 3] = ["cluster", "control_plane", managed::KEY];
+const MANAGED: [&str; 3] = ["cluster", "control_plane", cloud::KEY];
 
 /// The strategies that work on any cluster. All others belong to a provider or install their own control plane.
 const PORTABLE: [&str; 11] = [

@@ -7,6 +7,7 @@ use super::accepted::{self, Accepted};
 use super::assumed::{self, Assumed};
 use super::beside::{self, Beside};
 use super::cloud::{self, Cloud};
+use super::context::{Lower, SCHEMA, quoted};
 use super::gaps::{self, Gap};
 use super::layout::{self, LayoutKeys};
 use super::managed::Plane;
@@ -14,8 +15,8 @@ use super::page::Page;
 use super::pool_strategy::PoolStrategies;
 use super::strategy::Chosen;
 use super::{
-    Limits, ObjectName, Own, app, budget, checks, cluster, fault, hops, objective, pool, probe, rollout, section,
-    strategy, traffic, webhook,
+    Limits, ObjectName, Own, app, budget, checks, cluster, fault, hops, objective, pool, probe, rollout, strategy,
+    traffic, webhook,
 };
 use crate::base::{IdVec, Span};
 use crate::config::quantity::{is_label, label_of};
@@ -27,29 +28,6 @@ use crate::strategy::skew::SkewPolicy;
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{Layout, Spec};
-
-/// The version of the scenario file format.
-pub const SCHEMA: u32 = 1;
-
-/// State shared by the functions that read a scenario's tables.
-pub(super) struct Lower<'a> {
-    /// Collects errors and warnings.
-    pub(super) problems: &'a Diagnostics,
-    /// Custom strategies, fault kinds and invariants that the calling program defines.
-    pub(super) own: &'a Own,
-    /// The resolved scenario, with all defaults filled in, which is written as the tables are read.
-    pub(super) page: Page,
-    /// The cloud provider that the strategy or the managed control plane implies, if any.
-    pub(super) cloud: Option<Cloud>,
-    /// The name in `[strategy]`, which is read after the node pools.
-    pub(super) strategy: Option<String>,
-    /// Whether kOps created the cluster.
-    pub(super) is_kops: bool,
-    /// The default graceful node shutdown period, which depends on the tool that created the cluster.
-    pub(super) shutdown_grace: Span,
-    /// Descriptions of the presets that default to those of the cloud provider.
-    pub(super) presets: BTreeSet<String>,
-}
 
 /// The parts of a scenario read from its table. Valid only if no error was reported.
 pub(super) struct Lowered {
@@ -186,13 +164,6 @@ impl<'a> Lower<'a> {
         }
     }
 
-    /// Records a preset if it came from the cloud provider's defaults instead of from the scenario.
-    pub(super) fn chose(&mut self, what: &str, chosen: &section::Chosen) {
-        if self.cloud.is_some() && chosen.is_unsaid() {
-            self.presets.insert(format!("`{}` {what}", chosen.preset));
-        }
-    }
-
     /// Determines whether the control plane is managed, and the intermediate versions for it and the workers.
     fn control_plane(&self, cluster: &mut cluster::Cluster, strategy: &mut Chosen) -> Plane {
         let plane = Plane::of(cluster.nodes.managed, strategy, self.problems);
@@ -242,11 +213,4 @@ impl<'a> Lower<'a> {
 /// Derives a default scenario name from a file stem. It must be a DNS label, so that the saved scenario parses again.
 fn name_of(file: &str) -> String {
     if is_label(file) { file.to_owned() } else { label_of(file).unwrap_or_else(|| "scenario".to_owned()) }
-}
-
-/// Quotes text as a TOML string.
-pub(super) fn quoted(text: &str) -> String {
-    use crate::config::printed::printed_value;
-    use crate::config::{Place, Value, ValueKind};
-    printed_value(&Value { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere })
 }

@@ -2,14 +2,12 @@
 
 use serde_json::{Value as Json, json};
 
+use super::cloud::{KEY, PROVIDERS};
 use super::strategy::Chosen;
-use crate::config::{Diagnostics, Item, Place, Problem, Table, ValueKind, code};
+use crate::config::{Diagnostics, Item, Place, Problem, ValueKind, code};
 use crate::strategy::machinery::{Groups, Stage, Step};
 use crate::strategy::managed::Provider;
 use crate::world::spec::ControlPlaneSpec;
-
-pub(super) const KEY: &str = "managed";
-const PROVIDERS: [(&str, Provider); 3] = [("eks", Provider::Eks), ("gke", Provider::Gke), ("aks", Provider::Aks)];
 
 /// The value of `cluster.control_plane.managed`, and its location.
 #[derive(Clone, Copy, Debug)]
@@ -35,17 +33,6 @@ pub(super) fn read(item: &Item<'_>) -> Option<Given> {
         _ => Some(item.choice(&PROVIDERS)?),
     };
     Some(Given { provider, place: item.place() })
-}
-
-/// The provider that a scenario names, for the defaults that are chosen before its `[cluster]` is read.
-pub(super) fn named_in(root: &Table) -> Option<Provider> {
-    let mut table = root;
-    for key in ["cluster", "control_plane"] {
-        let ValueKind::Table(inner) = &table.get(key)?.kind else { return None };
-        table = inner;
-    }
-    let ValueKind::String(name) = &table.get(KEY)?.kind else { return None };
-    PROVIDERS.into_iter().find(|(known, _)| known == name).map(|(_, provider)| provider)
 }
 
 impl Plane {

@@ -1,6 +1,6 @@
 //! `[objective]`: the limits that an upgrade is checked against. `[limits]`: the maximum length of a simulation run.
 
-use super::lower::{Lower, quoted};
+use super::context::{Lower, quoted};
 use super::record::{count, period, setting, span, table};
 use super::section::{Fields, Optional, Section, reference};
 use super::strategy::Chosen;

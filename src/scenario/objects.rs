@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::Scenario;
-use super::lower::Lower;
+use super::context::Lower;
 use crate::config::{Problem, Reader, ValueKind, code};
 use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, Keeper, WorkloadKind};

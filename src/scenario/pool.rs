@@ -1,8 +1,8 @@
 //! `[[node_pool]]`: pools of worker nodes.
 
 use super::cloud::Cloud;
+use super::context::{Lower, quoted};
 use super::layout::GroupKeys;
-use super::lower::{Lower, quoted};
 use super::pool_records::{MACHINES, NODE_GROUPS, POOL};
 use super::pool_strategy::{self, ReadStrategy};
 use super::section::{Chosen, Fields};

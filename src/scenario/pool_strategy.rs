@@ -2,9 +2,8 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::lower::{Lower, quoted};
+use super::context::{Lower, closed, properties, quoted};
 use super::pool::ReadPool;
-use super::schema::{closed, properties};
 use super::strategy::Chosen;
 use crate::base::Id;
 use crate::config::{Diagnostics, Item, Key, Problem, Table, Value, ValueKind, Values, code, nearest, resolved};

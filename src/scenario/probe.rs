@@ -1,6 +1,6 @@
 //! `[[probe]]`: synthetic probes, which measure the availability of etcd and the API server.
 
-use super::lower::{Lower, quoted};
+use super::context::{Lower, quoted};
 use super::record::{dist, estimate, period, span, table};
 use super::section::{Fields, Optional, Section};
 use crate::base::IdVec;

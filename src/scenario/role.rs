@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::lower::Lower;
+use super::context::Lower;
 use super::{Role, Scenario};
 use crate::config::Reader;
 use crate::world::ids::AppId;

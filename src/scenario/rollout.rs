@@ -1,7 +1,7 @@
 //! `[[rollout]]`: new workload versions deployed by a delivery tool, such as Argo Rollouts or Flagger.
 
 use super::app::ReadApp;
-use super::lower::{Lower, quoted};
+use super::context::{Lower, quoted};
 use super::section::reference;
 use crate::base::{Id, Time};
 use crate::config::{Item, Problem, Reader, code, resolved};

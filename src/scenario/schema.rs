@@ -4,8 +4,8 @@ use serde_json::{Map, Value as Json, json};
 
 use super::app_records::{APP, BUDGET, FLAW, HPA, PROBE, ROUTERS, SIDECAR, VOLUME};
 use super::balancer_records::API_BALANCERS;
+use super::context::{SCHEMA, VERSION, closed, properties};
 use super::layout::schema as layout;
-use super::lower::SCHEMA;
 use super::objective::{FAULTS_MAX, LIMITS, OBJECTIVE, WITHOUT_FAULTS};
 use super::plane_records::{API_SERVER, CONTROL_PLANE, CONTROLLERS, ETCD_SECTION, TIMINGS};
 use super::pool::{PRICE, PRICE_MAX};
@@ -16,15 +16,12 @@ use super::section::{Presets, Section};
 use super::service_balancer_records::SERVICE_BALANCERS;
 use super::traffic_records::{GROUP, WAVE};
 use super::webhook::WEBHOOK;
-use crate::config::{Entry, schema as entry_schema};
 use crate::fault::{Aim, CATALOG as FAULTS};
 use crate::strategy::CATALOG as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
 
 /// The pattern of a DNS label, as used for Kubernetes object names.
 const LABEL: &str = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$";
-/// The pattern of a Kubernetes or etcd version.
-pub(super) const VERSION: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
 
 /// The JSON Schema of a scenario.
 pub fn schema() -> Json {
@@ -64,21 +61,6 @@ pub fn schema() -> Json {
 fn set(schema: &mut Json, key: &str, value: Json) {
     if let Some(fields) = schema.as_object_mut() {
         fields.insert(key.to_owned(), value);
-    }
-}
-
-pub(super) fn closed(properties: Json, required: &[&str]) -> Json {
-    json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
-}
-
-/// The JSON Schema `properties` of an entry's settings.
-pub(super) fn properties(entry: &Entry) -> Map<String, Json> {
-    match entry_schema(entry) {
-        Json::Object(mut fields) => match fields.remove("properties") {
-            Some(Json::Object(properties)) => properties,
-            Some(_) | None => Map::new(),
-        },
-        Json::Null | Json::Bool(_) | Json::Number(_) | Json::String(_) | Json::Array(_) => Map::new(),
     }
 }
 
@@ -165,7 +147,7 @@ fn cluster() -> Json {
     let mut plane = layout::group();
     plane.extend([
         ("load_balancer", presets(&API_BALANCERS, &[])),
-        (super::managed::KEY, super::managed::schema()),
+        (super::cloud::KEY, super::managed::schema()),
         ("api_server", section(&API_SERVER, &[], &[])),
         ("controllers", section(&CONTROLLERS, &[], &[])),
         ("machine", presets(&MACHINES, &[])),

@@ -1,6 +1,7 @@
 //! Definitions and parsed values of scenario tables: regular settings, optional settings and presets.
 
 use super::cloud::Unsaid;
+use super::context::Lower;
 use crate::config::{Diagnostics, Entry, Item, Place, Problem, Reader, Table, Values, code, nearest, resolved};
 
 /// The definition of a scenario table's settings.
@@ -226,4 +227,13 @@ pub(super) fn reference<'n>(
         problems.report(Problem::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
     }
     found
+}
+
+impl Lower<'_> {
+    /// Records a preset if it came from the cloud provider's defaults instead of from the scenario.
+    pub(super) fn chose(&mut self, what: &str, chosen: &Chosen) {
+        if self.cloud.is_some() && chosen.is_unsaid() {
+            self.presets.insert(format!("`{}` {what}", chosen.preset));
+        }
+    }
 }

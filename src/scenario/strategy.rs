@@ -1,7 +1,7 @@
 //! `[strategy]`: the upgrade strategy and its settings. Also applies `--strategy`, which replaces it.
 
+use super::context::{Lower, quoted};
 use super::hops::{self, Hops};
-use super::lower::{Lower, quoted};
 use super::own::Own;
 use super::pool::ReadPool;
 use crate::base::Span;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::app::ReadApp;
-use super::lower::{Lower, quoted};
+use super::context::{Lower, quoted};
 use super::pool::ReadPool;
 use super::section::{Fields, reference};
 use super::traffic_records::{GROUP, WAVE};

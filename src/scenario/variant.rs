@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
-use super::lower::Lower;
+use super::context::Lower;
 use super::strategy;
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Item, Key, Override, Place, Problem, Table, Value, ValueKind, code};

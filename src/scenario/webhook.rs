@@ -1,7 +1,7 @@
 //! `[[webhook]]`: admission webhooks that are served by the pods of a workload.
 
 use super::app::ReadApp;
-use super::lower::{Lower, quoted};
+use super::context::{Lower, quoted};
 use super::record::{setting, table};
 use super::section::{Fields, Section, reference};
 use crate::base::{Id, Span};

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::Scenario;
 use super::app::ReadApp;
-use super::lower::Lower;
+use super::context::Lower;
 use crate::base::{Id, Span};
 use crate::config::{Diagnostics, Place, Problem, Reader, code};
 use crate::world::ids::AppId;

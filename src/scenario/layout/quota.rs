@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Reference;
 use crate::config::Item;
 use crate::config::printed::printed_value;
-use crate::scenario::lower::Lower;
+use crate::scenario::context::Lower;
 use crate::world::ids::AppId;
 use crate::world::spec::{Quota, Spec};
 

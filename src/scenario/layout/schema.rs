@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::nodes::{CPU_MAX, MEMORY_MAX, PODS_MAX};
 use super::pods::{POLICIES, STATES};
 use super::quota::KINDS;
-use crate::scenario::schema::{VERSION, closed};
+use crate::scenario::context::{VERSION, closed};
 
 fn strings(description: &str) -> Json {
     json!({ "type": ["string", "array"], "items": { "type": "string" }, "description": description })

@@ -1,0 +1,58 @@
+//! The state and the helpers that the parsers of a scenario's tables share.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value as Json, json};
+
+use super::Own;
+use super::cloud::Cloud;
+use super::page::Page;
+use crate::base::Span;
+use crate::config::printed::printed_value;
+use crate::config::{Diagnostics, Entry, Place, Value, ValueKind, schema as entry_schema};
+
+/// The version of the scenario file format.
+pub const SCHEMA: u32 = 1;
+/// The pattern of a Kubernetes or etcd version.
+pub(super) const VERSION: &str = r"^v?[0-9]+\.[0-9]+(\.[0-9]+)?([-+].*)?$";
+
+/// State shared by the functions that read a scenario's tables.
+pub(super) struct Lower<'a> {
+    /// Collects errors and warnings.
+    pub(super) problems: &'a Diagnostics,
+    /// Custom strategies, fault kinds and invariants that the calling program defines.
+    pub(super) own: &'a Own,
+    /// The resolved scenario, with all defaults filled in, which is written as the tables are read.
+    pub(super) page: Page,
+    /// The cloud provider that the strategy or the managed control plane implies, if any.
+    pub(super) cloud: Option<Cloud>,
+    /// The name in `[strategy]`, which is read after the node pools.
+    pub(super) strategy: Option<String>,
+    /// Whether kOps created the cluster.
+    pub(super) is_kops: bool,
+    /// The default graceful node shutdown period, which depends on the tool that created the cluster.
+    pub(super) shutdown_grace: Span,
+    /// Descriptions of the presets that default to those of the cloud provider.
+    pub(super) presets: BTreeSet<String>,
+}
+
+/// Quotes text as a TOML string.
+pub(super) fn quoted(text: &str) -> String {
+    printed_value(&Value { kind: ValueKind::String(text.to_owned()), place: Place::Nowhere })
+}
+
+/// The JSON Schema of a table that allows no other keys than `properties`.
+pub(super) fn closed(properties: Json, required: &[&str]) -> Json {
+    json!({ "type": "object", "properties": properties, "required": required, "additionalProperties": false })
+}
+
+/// The JSON Schema `properties` of an entry's settings.
+pub(super) fn properties(entry: &Entry) -> Map<String, Json> {
+    match entry_schema(entry) {
+        Json::Object(mut fields) => match fields.remove("properties") {
+            Some(Json::Object(properties)) => properties,
+            Some(_) | None => Map::new(),
+        },
+        Json::Null | Json::Bool(_) | Json::Number(_) | Json::String(_) | Json::Array(_) => Map::new(),
+    }
+}
