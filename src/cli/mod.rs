@@ -49,7 +49,7 @@ use exit::{Exit, Failure};
 use terminal::Terminal;
 
 /// Parses the arguments, runs the command and returns its exit code.
-pub(crate) fn main() -> ExitCode {
+pub fn main() -> ExitCode {
     let Parsed { args, scenario_variables } = match args::parse() {
         Ok(parsed) => parsed,
         Err(error) => return usage(&error).into(),

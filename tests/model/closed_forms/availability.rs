@@ -1,0 +1,188 @@
+//! Checks how often an etcd member is down, and how often quorum is lost, if times to failure and repair are
+//! exponential.
+//!
+//! With a mean time to failure of 1/f and to repair of 1/r, a member is down for a fraction U = (1/r) / (1/f + 1/r) of
+//! the time. Members are independent, so at least two of three are down for 3 U^2 - 2 U^3 of the time. While an upgrade
+//! keeps one down, at least one of the other two is down for 1 - (1 - U)^2. Source: any text on k-out-of-n systems,
+//! such as R. E. Barlow and F. Proschan, "Statistical Theory of Reliability and Life Testing", 1975.
+
+use rollproof::base::{Name, Span, Time};
+use rollproof::engine::{Dist, Draws, Queue};
+use rollproof::world::disturbance::{Disturbance, MasterProcess, Signal};
+use rollproof::world::fact::Fact;
+use rollproof::world::ids::MasterId;
+
+use super::batches::Batches;
+use super::course::{Course, Happening};
+
+const MEMBERS: usize = 3;
+/// Mean time to failure and to repair. A member is down a fifth of the time, so that both terms of the quorum formula
+/// matter.
+const UP: Span = Span::secs(400);
+const DOWN: Span = Span::secs(100);
+const U: f64 = 0.2;
+const BATCHES: usize = 400;
+
+/// Samples the alternating, exponentially distributed up and down periods of three etcd members.
+struct Lives {
+    draws: Draws,
+    turns: [u64; MEMBERS],
+}
+
+impl Lives {
+    fn new(seed: u64) -> Lives {
+        Lives { draws: Draws::new(seed, 1), turns: [0; MEMBERS] }
+    }
+    /// Samples the length of a member's next period. Even-numbered periods are uptime.
+    fn lasting(&mut self, member: usize) -> Span {
+        let turn = self.turns[member];
+        self.turns[member] += 1;
+        let mean = if turn.is_multiple_of(2) { UP } else { DOWN };
+        let mut draw = self.draws.at(0, Name::new("member").part(member as u64), turn);
+        Dist::Exponential { base: Span::ZERO, mean }.sample(&mut draw)
+    }
+    fn is_up(&self, member: usize) -> bool {
+        self.turns[member] % 2 == 1
+    }
+}
+
+/// The fractions of time with a member down and with quorum lost, accumulated in batches.
+struct Shares {
+    batch: Span,
+    since: Time,
+    /// The index of the current run's first batch.
+    first: usize,
+    down: Batches,
+    lost: Batches,
+}
+
+impl Shares {
+    fn new(batch: Span, batches: usize) -> Shares {
+        Shares { batch, since: Time::ZERO, first: 0, down: Batches::new(batches), lost: Batches::new(batches) }
+    }
+    /// Records that `up` of the `living` members were up from the previous call until `now`.
+    fn add(&mut self, now: Time, up: usize, living: usize) {
+        while self.since < now {
+            let index = self.since.nanos() / self.batch.as_nanos();
+            let end = Time::from_nanos((index + 1) * self.batch.as_nanos()).min(now);
+            let secs = end.since(self.since).as_secs_f64();
+            let place = self.first + index as usize;
+            self.down.add(place, secs * (living - up) as f64, secs * living as f64);
+            self.lost.add(place, if up < 2 { secs } else { 0.0 }, secs);
+            self.since = end;
+        }
+    }
+    fn assert_hold(&self, what: &str, lost: f64, width: f64) {
+        self.down.assert_holds(&format!("{what}: a member is down"), U, width);
+        self.lost.assert_holds(&format!("{what}: the quorum is lost"), lost, width);
+    }
+}
+
+/// The expected time until the `living` members have failed `failures` times in total.
+fn lasting(failures: u64, living: usize) -> Span {
+    (UP + DOWN) * (failures / living as u64)
+}
+
+fn on_engine(living: usize, failures: u64) -> Shares {
+    let (mut lives, mut queue) = (Lives::new(1), Queue::new());
+    let mut shares = Shares::new(lasting(failures, living) / BATCHES as u64, BATCHES);
+    for member in 0..living {
+        queue.push(Time::ZERO + lives.lasting(member), member);
+    }
+    let end = Time::ZERO + shares.batch * BATCHES as u64;
+    while let Some(popped) = queue.pop().filter(|popped| popped.at < end) {
+        // Count before toggling: the member that changes now was in its old state until this instant.
+        let up = (0..living).filter(|member| lives.is_up(*member)).count();
+        shares.add(popped.at, up, living);
+        queue.push(popped.at + lives.lasting(popped.event), popped.event);
+    }
+    shares
+}
+
+/// Member failures per simulated cluster. Each cluster is an independent replication: one batch, after a warm-up of a
+/// tenth of a batch.
+const FAILURES_OF_A_WORLD: u64 = 300;
+
+/// Measures the full etcd model, including elections, from its quorum events, over enough clusters to reach `failures`.
+fn in_worlds(living: usize, failures: u64) -> Shares {
+    let worlds = (failures / FAILURES_OF_A_WORLD) as usize;
+    let batch = lasting(FAILURES_OF_A_WORLD, living);
+    // Batch 0 stays empty, because confidence intervals ignore it.
+    let mut shares = Shares::new(batch, worlds + 1);
+    for world in 1..=worlds {
+        shares.first = world;
+        in_world(living, world as u64, &mut shares);
+    }
+    shares
+}
+
+/// Simulates one cluster. Only the first `living` members run; the others are stopped at the start and stay down.
+fn in_world(living: usize, seed: u64, shares: &mut Shares) {
+    let warm = Time::ZERO + shares.batch / 10;
+    let end = warm + shares.batch;
+    // Batches count from the end of the warm-up.
+    let counted = |now: Time| Time::ZERO + now.since(warm);
+    shares.since = Time::ZERO;
+    let mut course = Course::new(MEMBERS as u32, "", |_| (), seed);
+    let mut lives = Lives::new(seed);
+    let member = |index: usize| (MasterId(index as u32), MasterProcess::Etcd);
+    for index in living..MEMBERS {
+        let (master, process) = member(index);
+        course.world.disturb(Disturbance::StopProcess { master, process, signal: Signal::Kill });
+    }
+    let mut up = living;
+    (0..living).for_each(|index| course.alarm(Time::ZERO + lives.lasting(index), index));
+    while let Some(happening) = course.next(end) {
+        let facts = match happening {
+            Happening::Facts(facts) => facts,
+            Happening::Alarm(index) => {
+                let (master, process) = member(index);
+                course.world.disturb(match lives.is_up(index) {
+                    true => Disturbance::StopProcess { master, process, signal: Signal::Kill },
+                    false => Disturbance::StartProcess { master, process },
+                });
+                let at = course.world.now() + lives.lasting(index);
+                course.alarm(at, index);
+                course.facts()
+            }
+        };
+        for fact in facts {
+            if let Fact::QuorumIs { up: now_up, voters } = fact {
+                assert_eq!(voters as usize, MEMBERS);
+                shares.add(counted(course.world.now()), up, living);
+                up = now_up as usize;
+            }
+        }
+    }
+    shares.add(counted(end), up, living);
+}
+
+const TWO_OF_THREE: f64 = 3.0 * U * U - 2.0 * U * U * U;
+const ONE_HELD_DOWN: f64 = 1.0 - (1.0 - U) * (1.0 - U);
+
+#[test]
+fn three_members_lose_their_quorum_as_often_as_theory_says() {
+    on_engine(3, 1_000_000).assert_hold("engine, three members", TWO_OF_THREE, 0.02);
+}
+
+#[test]
+fn with_one_held_down_by_an_upgrade_the_quorum_is_lost_as_often_as_theory_says() {
+    on_engine(2, 1_000_000).assert_hold("engine, one held down", ONE_HELD_DOWN, 0.02);
+}
+
+#[test]
+fn etcd_loses_its_quorum_as_often_as_theory_says() {
+    in_worlds(3, 60_000).assert_hold("etcd, three members", TWO_OF_THREE, 0.1);
+}
+
+#[test]
+fn etcd_with_one_member_held_down_loses_its_quorum_as_often_as_theory_says() {
+    in_worlds(2, 60_000).assert_hold("etcd, one held down", ONE_HELD_DOWN, 0.1);
+}
+
+#[test]
+#[ignore = "a million crashes of etcd take minutes: .ci/soak closed-forms"]
+fn a_million_crashes_of_etcd_lose_its_quorum_as_often_as_theory_says() {
+    in_worlds(3, 1_000_000).assert_hold("etcd, three members", TWO_OF_THREE, 0.02);
+    in_worlds(2, 1_000_000).assert_hold("etcd, one held down", ONE_HELD_DOWN, 0.02);
+}

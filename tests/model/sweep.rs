@@ -1,0 +1,36 @@
+//! Runs many seeds of the main shipped scenarios, for `.ci/soak sweeps`.
+
+use crate::common::{assert_conserved, load, run};
+use rollproof::sim::outcome::Verdict;
+
+/// Each scenario, and whether it must hold on every seed. No run of any of them may fail the simulator's self-checks.
+const SCENARIOS: &[(&str, bool)] = &[
+    ("book-ch18", true),
+    ("five-masters", true),
+    ("fault-tolerant", true),
+    ("book-ch18-external", false),
+    ("book-ch18-manifest", false),
+    ("single-master", false),
+    ("single-replica", false),
+    ("no-prestop", false),
+    ("all-on-one-node", false),
+    ("stuck-pdb", false),
+];
+
+#[test]
+#[ignore = "takes minutes: .ci/soak sweeps"]
+fn no_seed_breaks_an_invariant_or_refutes_a_plan_that_holds() {
+    let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(1_000);
+    for (name, holds) in SCENARIOS {
+        let scenario = load(name, &[]);
+        for seed in 1..=seeds {
+            // `run` panics if a self-check fails.
+            let outcome = run(&scenario, seed);
+            assert_conserved(&outcome);
+            if *holds {
+                assert_eq!(outcome.verdict, Verdict::Holds, "{name}, seed {seed}: {:?}", outcome.reasons);
+            }
+        }
+        println!("{name}: {seeds} seeds");
+    }
+}

@@ -1,0 +1,42 @@
+//! The published JSON Schema of a run's result accepts real results and rejects malformed ones.
+
+use serde_json::Value as Json;
+
+use crate::{json, result};
+
+fn schema() -> Json {
+    json(&["schema", "result"])
+}
+
+#[test]
+fn what_runs_write_is_valid_by_the_schema() {
+    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
+    let hidden = ["strategy={ name = \"gke-surge\" }"];
+    let refuted = ["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""];
+    let runs =
+        [("book-ch18", &[][..]), ("book-ch18", &refuted), ("book-ch18", &hidden), ("stuck-pdb", &[]), ("restore", &[])];
+    for (name, overrides) in runs {
+        let result = result(name, overrides);
+        let wrong: Vec<String> =
+            schema.iter_errors(&result).map(|error| format!("{error} at {}", error.instance_path())).collect();
+        assert!(wrong.is_empty(), "{name} {overrides:?}: {wrong:?}");
+    }
+}
+
+#[test]
+fn what_lacks_a_key_or_has_a_wrong_verdict_is_no_result() {
+    let schema = jsonschema::validator_for(&schema()).expect("it is a JSON Schema");
+    let sound = result("book-ch18", &[]);
+    for key in sound.as_object().expect("an object").keys() {
+        let mut lacks = sound.clone();
+        lacks.as_object_mut().expect("an object").remove(key);
+        // Keys that may be null are optional in the schema.
+        assert!(!schema.is_valid(&lacks) || ["etcd", "extra_cost"].contains(&key.as_str()), "without {key}");
+    }
+    let mut wrong = sound.clone();
+    wrong["verdict"] = "perhaps".into();
+    assert!(!schema.is_valid(&wrong));
+    wrong = sound;
+    wrong["requests"]["sent"] = (-1).into();
+    assert!(!schema.is_valid(&wrong));
+}
