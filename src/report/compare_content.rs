@@ -273,7 +273,8 @@ pub(super) fn assumptions(found: &Comparison) -> Vec<(&'static str, String)> {
     };
     let settings = found.settings.iter().map(|setting| ("Set", setting.clone()));
     let shared = found.shared_infrastructure.iter().map(|note| ("Shared", note.clone()));
-    settings.chain(shared).chain(warned.into_iter().map(warning)).collect()
+    let kinds = (!found.fault_kinds.is_empty()).then(|| ("Faults", found.fault_kinds.join(", ")));
+    settings.chain(kinds).chain(shared).chain(warned.into_iter().map(warning)).collect()
 }
 
 /// Lines that explain a variant's result. An indented line belongs to the one before it.

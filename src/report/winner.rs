@@ -36,7 +36,10 @@ pub(super) fn reasons(found: &Comparison) -> Vec<String> {
     let mut sentences = vec![format!("{subject} {}.", summary(first, found.seeds))];
     sentences.extend(first.risk.as_ref().map(|risk| match risk.flaw_total {
         Some(chance) => format!("With one fault it still has {}.", flaws(risk.flaws.len(), chance)),
-        None => "With one fault it has no flaw.".to_owned(),
+        None => match found.fault_kinds[..] {
+            [kind] => format!("With one {kind} fault it has no flaw."),
+            ref kinds => format!("With one fault of the {} tested kinds it has no flaw.", kinds.len()),
+        },
     }));
     if let (Some(second), Some(lead)) = (found.rows.get(1), &found.lead)
         && found.ties.first().is_none_or(|tie| tie.name != second.name)

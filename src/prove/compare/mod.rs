@@ -64,6 +64,9 @@ pub struct Comparison {
     /// The failure rate that the rows' risks assume. `None` unless the variants were ranked by their risk under one fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure_rate: Option<FailureRate>,
+    /// The kinds of fault that those risks cover.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub fault_kinds: Vec<&'static str>,
     /// The variants in the order of the ranking.
     pub rows: Vec<Row>,
     /// Each other variant against the first, on the same seeds.
@@ -204,6 +207,7 @@ pub fn compare_risks(
         factors: grid.factors.clone(),
         settings: Vec::new(),
         failure_rate: risk.map(|options| options.failure_rate),
+        fault_kinds: risk.iter().flat_map(|options| &options.proof.kinds).map(|kind| kind.entry.name).collect(),
         rows,
         pairs: ranking.pairs,
         ties: ranking.ties,
