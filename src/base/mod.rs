@@ -3,6 +3,7 @@
 pub mod id;
 pub(crate) mod id_set;
 pub mod name;
+mod ordering;
 pub mod pages;
 pub mod pool;
 pub mod quantity;
@@ -15,6 +16,7 @@ pub(crate) mod words;
 pub use id::{Id, IdVec};
 pub(crate) use id_set::IdSet;
 pub use name::Name;
+pub(crate) use ordering::{ColdSort, CollectMap};
 pub use pages::Pages;
 pub use pool::Pool;
 pub use quantity::{IntOrPercent, Rate, Ratio};

@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 
 use super::source::{SourceId, TextSpan};
+use crate::base::ColdSort;
 
 /// Diagnostic codes for reading configuration. Codes are stable: a code is never reused with another meaning.
 pub mod code {
@@ -191,7 +192,7 @@ impl Diagnostics {
     /// come last.
     pub fn sorted(&self) -> Vec<Problem> {
         let mut all = self.reported.borrow().problems.clone();
-        all.sort_by_key(|problem| {
+        all.cold_sort_by_key(|problem| {
             let (source, start) = match problem.place {
                 Place::Whole(source) => (source.0, 0),
                 Place::At(source, span) => (source.0, span.start),

@@ -10,6 +10,7 @@ use super::nesting;
 use super::source::{SourceId, boundary};
 use super::table::shifted;
 use super::value::shortened;
+use crate::base::ColdSort;
 
 /// Maximum number of duplicate keys whose first definition is located. Each one costs another parse.
 const TRACED_DUPLICATES: usize = 16;
@@ -51,11 +52,11 @@ impl Syntax {
     pub(super) fn of(text: &str, errors: &[Error]) -> Syntax {
         let start = |error: &Error| error.span().map_or(text.len(), |span| span.start);
         let mut first: Vec<&Error> = errors.iter().collect();
-        first.sort_by_key(|error| start(error));
+        first.cold_sort_by_key(|error| start(error));
         first.truncate(KEPT);
         let open = nesting::open_before(text, first.iter().map(|error| start(error)));
         let mut found: Vec<Found> = first.iter().zip(open).map(|(error, open)| Found::of(text, error, open)).collect();
-        found.sort_by_key(|error| (error.range.start, error.range.end));
+        found.cold_sort_by_key(|error| (error.range.start, error.range.end));
         let (mut line, mut counted) = (0, 0);
         for error in &mut found {
             line += text[counted..error.range.start].matches('\n').count();

@@ -1,6 +1,7 @@
 //! The parsed TOML tree, with a source location for every key and value.
 
 use super::diagnostic::Place;
+use crate::base::ColdSort;
 
 /// A table key and its source location.
 #[derive(Clone, Debug, PartialEq)]
@@ -116,7 +117,7 @@ impl Table {
 // The parser's depth limit bounds the recursion.
 fn hash_table(hasher: &mut blake3::Hasher, table: &Table) {
     let mut entries: Vec<&(Key, Value)> = table.entries.iter().collect();
-    entries.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name));
+    entries.cold_sort_by(|(a, _), (b, _)| a.name.cmp(&b.name));
     hasher.update(b"t").update(&(entries.len() as u64).to_le_bytes());
     for (key, value) in entries {
         hash_text(hasher, &key.name);

@@ -11,6 +11,7 @@ use super::objects::{Flattened, Object, makes_pods};
 use super::read::Files;
 use super::sniff::is_truncated_header;
 use super::{unrendered, values};
+use crate::base::ColdSort;
 
 /// Built-in kinds that affect an upgrade, each with its current `apiVersion`.
 const CORE_KINDS: [(&str, &str); 11] = [
@@ -52,7 +53,7 @@ pub(super) fn check_headers(file: &Flattened<'_>, files: &Files) -> Vec<Message>
         Some((object.at, Message::error(code::DAMAGED, place(), text).help(help)))
     });
     let mut errors: Vec<(At<'_>, Message)> = fragments.chain(objects).collect();
-    errors.sort_by_key(|(at, _)| at.spot());
+    errors.cold_sort_by_key(|(at, _)| at.spot());
     errors.into_iter().map(|(_, error)| error).collect()
 }
 

@@ -10,6 +10,7 @@ use super::message::{Message, code};
 use super::node::{At, Value};
 use super::objects::Object;
 use super::read::Files;
+use crate::base::CollectMap;
 use crate::config::code as config_code;
 
 /// Fields that change between two exports of the same live object although the object does not.
@@ -83,7 +84,7 @@ fn same_fields(a: At<'_>, b: At<'_>, ignored: &[&str]) -> bool {
 
 fn sorted_fields<'a>(at: At<'a>, ignored: &[&str]) -> BTreeMap<&'a str, At<'a>> {
     let is_compared = |key: &str| !ignored.contains(&key) && !VOLATILE_FIELDS.contains(&key);
-    at.entries().filter(|(key, value)| is_compared(key) && !value.node.is_null()).collect()
+    at.entries().filter(|(key, value)| is_compared(key) && !value.node.is_null()).collect_map()
 }
 
 fn same_value(a: At<'_>, b: At<'_>) -> bool {

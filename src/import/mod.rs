@@ -91,6 +91,7 @@ pub use yaml::{MAX_COPIED, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 
 use node::At;
 
+use crate::base::ColdSort;
 use crate::world::spec::WORKLOADS_MAX;
 
 /// Parses a Kubernetes version such as `1.34`, `v1.34.2` or `v1.33.4-gke.100`.
@@ -152,7 +153,7 @@ fn import_inspecting(files: &Files, options: &Options, inspect: patch::Inspect<'
     }
     composed.tables.extend(files.facts.objective());
     // A verdict shows only the first few warnings, so those about unused entries of the facts file go first.
-    messages.sort_by_key(|message| message.code != code::UNUSED_FACT);
+    messages.cold_sort_by_key(|message| message.code != code::UNUSED_FACT);
     if messages.iter().any(|message| message.is_error) {
         return Err(Unusable { messages });
     }

@@ -5,6 +5,7 @@ use super::node::{At, Value};
 use super::pattern::Pattern;
 use super::read::{Document, Files};
 use super::selector::Selector;
+use crate::base::ColdSort;
 
 /// A Kubernetes object, or a tool's configuration with the same `apiVersion` and `kind` header.
 #[derive(Clone, Copy, Debug)]
@@ -101,7 +102,7 @@ pub struct Wanted {
 pub(super) fn objects<'a>(files: &'a Files, wanted: &Wanted) -> Vec<Object<'a>> {
     let mut all = Flattened::of(&files.documents).objects;
     all.retain(|object| wanted.has(object, &files.names[object.at.file as usize]));
-    all.sort_by_key(Object::identity);
+    all.cold_sort_by_key(Object::identity);
     all
 }
 

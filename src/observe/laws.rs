@@ -3,7 +3,7 @@
 
 use super::availability;
 use super::figures::{Figures, First};
-use crate::base::{Span, Time};
+use crate::base::{ColdSort, Span, Time};
 use crate::config::Entry;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
@@ -374,7 +374,7 @@ fn available(evidence: &Evidence<'_>, _: &Objective) -> Option<Breach> {
         return None;
     }
     let mut down: Vec<_> = availability::down(evidence.figures, evidence.spec).collect();
-    down.sort_by_key(|(app, first)| (first.at, *app));
+    down.cold_sort_by_key(|(app, first)| (first.at, *app));
     let (app, first) = *down.first()?;
     let (asked, healthy) = (&evidence.spec.apps[app], evidence.figures.apps[app].healthy);
     let others = match down.len() - 1 {

@@ -14,7 +14,7 @@ use super::cost::{Cost, with_tolerance};
 use super::drawn::nanos;
 use super::unavoidable::{self, Replay};
 use super::violations::{Class, Example, Measure, Violation};
-use crate::base::Span;
+use crate::base::{ColdSort, Span};
 use crate::config::{Value, ValueKind};
 use crate::fault::Target;
 use crate::observe::handovers::{Handover, HandoverKind};
@@ -330,7 +330,7 @@ fn replay_bases<'s>(sample: &'s Sample, excess: &Excess) -> Vec<&'s Trial> {
     let is_harmless = at_risk.among(&sample.worst).is_zero();
     let mut runs: Vec<_> =
         sample.runs.iter().filter(|run| is_harmless || !at_risk.among(&run.harm).is_zero()).collect();
-    runs.sort_by_key(|run| Reverse((excess.among(&run.harm), at_risk.among(&run.harm))));
+    runs.cold_sort_by_key(|run| Reverse((excess.among(&run.harm), at_risk.among(&run.harm))));
     runs.into_iter().take(REPLAY_BASES).map(|run| &run.trial).collect()
 }
 

@@ -51,7 +51,7 @@ use super::batch::{Crew, Failed, Work, caught};
 use super::review::{self, Review};
 use super::search::ENUMERATED_SEED;
 #[cfg(feature = "cli")]
-use crate::base::Version;
+use crate::base::{ColdSort, Version};
 use crate::config::Setting;
 use crate::import::patch::{Draft, Outcome as Planned, Request, SCRIPT, draft, folder};
 use crate::import::{Files, Imported, Options, Unusable, import};
@@ -296,7 +296,7 @@ impl Trial {
             (1..).zip(&samples).filter(|(_, it)| it.verdict != Verdict::Holds).collect();
         // A seed's failure may be due only to assumed infrastructure. In that case the next failing seed decides the
         // verdict.
-        failing.sort_by_key(|(seed, sample)| (sample.verdict != Verdict::Refuted, *seed));
+        failing.cold_sort_by_key(|(seed, sample)| (sample.verdict != Verdict::Refuted, *seed));
         let outcome = loop {
             let Some((seed, sample)) = failing.first() else { break reviewed(ENUMERATED_SEED)? };
             let outcome = reviewed(*seed)?;
@@ -331,7 +331,7 @@ fn instruction(change: &Needed, strategy: &str) -> String {
     let value = change.value.trim_matches('"');
     let setting = |key: &str| {
         let mut entries: Vec<_> = CATALOG.iter().map(|it| it.entry).collect();
-        entries.sort_by_key(|entry| entry.name != strategy);
+        entries.cold_sort_by_key(|entry| entry.name != strategy);
         let about = |setting: &Setting| format!(" {}", setting.about);
         entries.iter().flat_map(|entry| entry.settings).find(|it| it.key == key).map(about).unwrap_or_default()
     };

@@ -13,6 +13,7 @@ use super::compare::{Pair, Row, VariantRisk};
 use super::drawn::{Drawn, nanos};
 use super::probability;
 use super::risk::Chance;
+use crate::base::ColdSort;
 use crate::statistics::{holm, paired};
 
 /// A figure in which variants can differ.
@@ -183,7 +184,7 @@ fn deciding(one: &Row, other: &Row) -> Option<Figure> {
 /// Sorts the rows, best first, and compares the first with each of the others.
 pub(super) fn rank(rows: &mut [Row], confidence: f64, needs_risks: bool) -> Ranking {
     // Cost and names break exact ties, so that the order of the input does not matter.
-    rows.sort_by(|one, other| {
+    rows.cold_sort_by(|one, other| {
         let figure = deciding(one, other).unwrap_or(Figure::ExtraNodeHours);
         figure.order(one, other).then_with(|| one.name.cmp(&other.name))
     });

@@ -17,7 +17,7 @@ use super::singles::{Alike, Singles};
 use super::tally::Tally;
 use super::violations::Violations;
 use super::weighing::Weighed;
-use crate::base::Span;
+use crate::base::{ColdSort, Span};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::statistics::sequential::{Decision, confidence_sequence};
@@ -157,7 +157,7 @@ impl QuietDay {
                 (ordinary.in_upgrade.saturating_sub(ordinary.exposed), day)
             })
             .collect();
-        all.sort_by_key(|(more, _)| std::cmp::Reverse(*more));
+        all.cold_sort_by_key(|(more, _)| std::cmp::Reverse(*more));
         all.into_iter().map(|(_, day)| day).collect()
     }
 }

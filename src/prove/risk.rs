@@ -10,7 +10,7 @@ use super::tally::FaultKeys;
 pub use super::violations::Measure;
 use super::violations::{Class, Example, Group, Key, Mark, Violations};
 use super::windows::{Sampled, Stratum, Windows};
-use crate::base::{Span, Time};
+use crate::base::{ColdSort, CollectMap, Span, Time};
 use crate::observe::laws;
 use crate::scenario::Scenario;
 use crate::statistics::binomial::clopper_pearson;
@@ -247,7 +247,7 @@ impl Risks {
 
     /// Adds the locations of the harmed workloads. `given` is the scenario as it was read.
     pub(super) fn locate(&mut self, given: &Scenario) {
-        let apps: BTreeMap<&String, _> = given.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect();
+        let apps: BTreeMap<&String, _> = given.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
         for risk in self.flaws.iter_mut().chain(&mut self.residual_risks) {
             risk.location = risk.worst.workload.as_ref().and_then(|name| given.location(*apps.get(name)?));
         }
@@ -304,7 +304,7 @@ impl Window {
 impl Risk {
     fn new(id: String, worst: &Group, mut by_fault: Vec<Trigger>) -> Risk {
         let length = |trigger: &Trigger| trigger.window.map_or(0.0, |window| window.window_s);
-        by_fault.sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
+        by_fault.cold_sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
         let (key, example) = (&worst.key, &worst.worst);
         let (title, explanation) = match key.class {
             Class::Flaw => (flaw_title(key, example), String::new()),
@@ -361,8 +361,8 @@ pub(super) fn mechanisms(found: &Violations) -> Vec<(String, Vec<&Group>)> {
         by_id.entry(id(&group.key)).or_default().push(group);
     }
     let mut all: Vec<(String, Vec<&Group>)> = by_id.into_iter().collect();
-    all.iter_mut().for_each(|(_, groups)| groups.sort_by_key(|group| Reverse(group.worst.rank())));
-    all.sort_by_key(|(_, groups)| (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.rank())));
+    all.iter_mut().for_each(|(_, groups)| groups.cold_sort_by_key(|group| Reverse(group.worst.rank())));
+    all.cold_sort_by_key(|(_, groups)| (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.rank())));
     all
 }
 

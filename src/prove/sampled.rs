@@ -11,7 +11,7 @@ use super::classify::Classifier;
 use super::placement::Aimed;
 use super::progress;
 use super::tally::{Batch, Seen, Sum, Tally};
-use crate::base::{Name, Time};
+use crate::base::{ColdSort, Name, Time};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, Trigger};
 use crate::scenario::Scenario;
@@ -163,6 +163,6 @@ fn draw(seed: u64, faults: u32, kinds: &[Vec<Aimed>], (from, to): (Time, Time)) 
         Some((aimed.when(Trigger::At(at)), at))
     };
     let mut all: Vec<(FaultSpec, Time)> = (0..faults).filter_map(one).collect();
-    all.sort_by_key(|(_, at)| *at);
+    all.cold_sort_by_key(|(_, at)| *at);
     all
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::look::Look;
 use super::page::{Page, Tone};
 use super::safe::padded;
+use crate::base::ColdSort;
 use crate::lab::{CATALOG, Progress, State, find};
 
 /// Width of a student's name, in columns.
@@ -23,7 +24,7 @@ pub fn page(class: &[Progress], look: impl Into<Look>) -> String {
 
 fn by_lab(class: &[Progress], page: &mut Page) {
     let mut class: Vec<&Progress> = class.iter().collect();
-    class.sort_by_key(|one| (one.lab, &one.folder));
+    class.cold_sort_by_key(|one| (one.lab, &one.folder));
     for one in class {
         let number = one.lab.map_or("?".to_owned(), |number| number.to_string());
         let title = one.lab.and_then(find).map_or("cannot tell which lab this folder contains", |lab| lab.title);

@@ -3,6 +3,7 @@
 use super::canvas::{Canvas, Side, cut_to, text_width};
 use super::palette::VERMILLION;
 use super::panels::{Axis, NOTE, Place};
+use crate::base::ColdSort;
 use crate::sim::outcome::FiredFault;
 
 /// Height of the row of names above the panels, in pixels.
@@ -20,7 +21,7 @@ pub(super) const fn height(faults: &[FiredFault]) -> i32 {
 /// Draws the first injection of each fault. A fault whose name would overlap the previous one gets only its line.
 pub(super) fn draw(canvas: &mut Canvas, axis: &Axis, panels: Place, faults: &[FiredFault]) {
     let mut marks: Vec<(i32, &str)> = faults.iter().map(|fault| (axis.x(fault.at_s), fault.fault.as_str())).collect();
-    marks.sort_by_key(|(x, _)| *x);
+    marks.cold_sort_by_key(|(x, _)| *x);
     let mut free_from = 0;
     for same_time in marks.chunk_by(|one, next| one.0 == next.0) {
         let (x, first) = same_time[0];

@@ -7,6 +7,7 @@ use super::figures::counted;
 use super::look::Look;
 use super::page::{COLUMNS, Page, Tone};
 use super::safe::{columns, padded};
+use crate::base::ColdSort;
 use crate::fidelity::report::{Coverage, Family, Fidelity, Figure, PublicCase, Setting, Totals, Verdict};
 use crate::fidelity::row::{Aspect, Unit};
 
@@ -120,7 +121,7 @@ fn measured(row: &Figure) -> String {
         values.clone_from(&row.measured);
     }
     // Events that never occurred sort last, as in the statistical test.
-    values.sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
+    values.cold_sort_by(|one, other| one.unwrap_or(f64::INFINITY).total_cmp(&other.unwrap_or(f64::INFINITY)));
     let each: Vec<String> = values.iter().map(|value| number(*value, row.unit)).collect();
     let list = each.join(" ");
     match (each.first(), each.last()) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::base::Version;
+use crate::base::{CollectMap, Version};
 use crate::import::patch::is_stable_label;
 use crate::import::{Files, Options, Workload, import};
 use crate::prove::advise::{Advice, Needed};
@@ -22,9 +22,9 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
     // The import names workloads by their order, so those in `list` may get other names than they have in the advice.
     let imported = import(&files, &Options::default()).map(|imported| imported.workloads).unwrap_or_default();
     let identity = |it: &Workload| [&it.kind, &it.namespace, &it.name].map(String::clone);
-    let new_names: BTreeMap<_, &str> = imported.iter().map(|it| (identity(it), it.app.as_str())).collect();
+    let new_names: BTreeMap<_, &str> = imported.iter().map(|it| (identity(it), it.app.as_str())).collect_map();
     let names: BTreeMap<&str, &str> =
-        built_in().filter_map(|it| Some((it.app.as_str(), *new_names.get(&identity(it))?))).collect();
+        built_in().filter_map(|it| Some((it.app.as_str(), *new_names.get(&identity(it))?))).collect_map();
     let path = |change: &Needed| {
         let (app, key) = change.path.strip_prefix("app.")?.split_once('.')?;
         Some(format!("app.{}.{key}", names.get(app)?))
@@ -36,7 +36,7 @@ pub fn files(advice: &Advice, workloads: &[Workload], version: Version) -> Vec<(
 /// removes the fields that it replaces.
 fn manifests(workload: &Workload) -> Vec<Value> {
     let labels = workload.labels.iter().filter(|(key, _)| is_stable_label(key));
-    let labels: BTreeMap<&str, &str> = labels.map(|(key, value)| (key.as_str(), value.as_str())).collect();
+    let labels: BTreeMap<&str, &str> = labels.map(|(key, value)| (key.as_str(), value.as_str())).collect_map();
     let object = |api: &str, kind: &str, name: &str, spec: Value| json!({ "apiVersion": api, "kind": kind, "metadata": { "name": name, "namespace": workload.namespace }, "spec": spec });
     let hook = if workload.hook { json!(["unknown"]) } else { json!(["sleep", "0"]) };
     let container = json!({ "name": workload.container, "image": "unknown", "lifecycle": { "preStop": { "exec": { "command": hook } } } });

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::palette::PHASES;
-use crate::base::{Id, Version};
+use crate::base::{ColdSort, Id, Version};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::world::ids::NodeId;
@@ -75,7 +75,7 @@ pub(super) fn lanes(outcome: &Outcome, trace: &Trace) -> Vec<Lane> {
         lane.phases = super::overlap::uncovered(&lane.phases);
     }
     lanes.retain(|lane| lane.kind != Kind::Plan || lane.phases.iter().any(|((from, to), _)| to > from));
-    lanes.sort_by(|a, b| a.kind.cmp(&b.kind));
+    lanes.cold_sort_by(|a, b| a.kind.cmp(&b.kind));
     lanes
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::figures::{count, counted, expected, length};
 use super::page::Page;
 use super::safe::padded;
+use crate::base::ColdSort;
 use crate::sim::Outcome;
 use crate::sim::outcome::Share;
 use crate::world::messages::fact::Loss;
@@ -53,7 +54,7 @@ fn in_words(cause: &str) -> &'static str {
 fn largest_first(by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
     let mut causes: Vec<(&str, u64)> =
         by_cause.iter().filter(|&(_, &lost)| lost > 0).map(|(cause, &lost)| (cause.as_str(), lost)).collect();
-    causes.sort_by_key(|&(cause, lost)| (Reverse(lost), cause));
+    causes.cold_sort_by_key(|&(cause, lost)| (Reverse(lost), cause));
     causes
 }
 
@@ -61,7 +62,7 @@ fn largest_first(by_cause: &BTreeMap<String, u64>) -> Vec<(&str, u64)> {
 fn shares(page: &mut Page, head: &str, shares: &BTreeMap<String, Share>) {
     let mut hit: Vec<(&String, &Share)> =
         shares.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).collect();
-    hit.sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));
+    hit.cold_sort_by_key(|(name, share)| (Reverse(share.lost), (*name).clone()));
     for (index, (name, share)) in hit.iter().take(SHARES).enumerate() {
         let before = if index == 0 { head } else { "" };
         let (lost, sent) = (count(share.lost), count(share.sent));

@@ -1,12 +1,14 @@
 //! Resolves overlapping upgrade phases for display.
 
+use crate::base::ColdSort;
+
 /// A time interval as (start, end) in seconds.
 type Stretch = (f64, f64);
 
 /// The visible parts of the phases, in time order. Where phases overlap, the one that started last hides the others.
 pub(super) fn uncovered<P: Copy>(phases: &[(Stretch, P)]) -> Vec<(Stretch, P)> {
     let mut sorted = phases.to_vec();
-    sorted.sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
+    sorted.cold_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
     let mut shown = Vec::new();
     for (index, &(stretch, phase)) in sorted.iter().enumerate() {
         let mut parts = vec![stretch];
@@ -17,7 +19,7 @@ pub(super) fn uncovered<P: Copy>(phases: &[(Stretch, P)]) -> Vec<(Stretch, P)> {
         }
         shown.extend(parts.into_iter().map(|part| (part, phase)));
     }
-    shown.sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
+    shown.cold_sort_by(|((a, _), _), ((b, _), _)| a.total_cmp(b));
     shown
 }
 

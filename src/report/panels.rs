@@ -6,6 +6,7 @@ use super::clients::Clients;
 use super::figures::{count, length};
 use super::palette::{self, BLUE, GREEN, ORANGE, RULE, SKY, SOFT, TEXT, VERMILLION};
 use super::series::{Api, LossMark, Ready, Steps};
+use crate::base::ColdSort;
 use crate::world::messages::fact::Loss;
 
 /// Font size of labels, in pixels.
@@ -156,7 +157,7 @@ pub(super) fn api(canvas: &mut Canvas, axis: &Axis, place: Place, steps: &Steps<
     labels(canvas, axis, place, "API server", &note);
     let mut ordered = pieces;
     // Draw worse states last, so that a short outage is not painted over.
-    ordered.sort_by_key(|&(_, api)| api);
+    ordered.cold_sort_by_key(|&(_, api)| api);
     for (stretch, api) in ordered {
         let Some((x, w)) = axis.stretch(stretch, if api == Api::All { 1 } else { NARROWEST }) else { continue };
         match api {

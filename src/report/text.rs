@@ -7,6 +7,7 @@ use super::finding_list::{self, Listing};
 use super::page::{COLUMNS, Page, Tone, window};
 use super::safe::escaped;
 use super::{caveats, command, hints, losses, reasons, versions};
+use crate::base::ColdSort;
 use crate::observe::trace::Trace;
 use crate::scenario::assumed::Topic;
 use crate::sim::Outcome;
@@ -253,7 +254,7 @@ fn pods(page: &mut Page, outcome: &Outcome) {
     };
     page.heading("PODS", &format!("{}{most}", counted(pods.moves, "pod move")));
     let mut fewest: Vec<(&String, u64)> = pods.min_ready.iter().map(|(app, &ready)| (app, ready)).collect();
-    fewest.sort_by_key(|&(app, ready)| (ready, app));
+    fewest.cold_sort_by_key(|&(app, ready)| (ready, app));
     let shown: Vec<String> = fewest.iter().take(APPS).map(|(app, ready)| format!("{} {ready}", escaped(app))).collect();
     if !shown.is_empty() {
         page.paragraph("  minimum ready pods: ", &shown.join(", "));

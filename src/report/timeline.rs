@@ -18,7 +18,7 @@ use super::palette::{self, GREEN, GRID, GROUND, ORANGE, PAPER, SOFT, TEXT, VERMI
 use super::panels::{self, Asked, Axis, NOTE, Place};
 use super::series::{self, LossMark, Ready};
 use super::{fault_marks, rows};
-use crate::base::Version;
+use crate::base::{ColdSort, Version};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Requests, Verdict};
@@ -196,7 +196,7 @@ fn body(canvas: &mut Canvas, axis: &Axis, bottom: i32, outcome: &Outcome, trace:
 fn worst_apps<'a>(apps: &'a [Ready], requests: &Requests, most: usize) -> (Vec<&'a Ready>, String) {
     let mut sorted: Vec<&Ready> = apps.iter().filter(|app| app.most > 0).collect();
     let lost = |app: &Ready| requests.by_app.get(&app.app).map_or(0, |share| share.lost);
-    sorted.sort_by_key(|app| (Reverse(lost(app)), app.fewest * 10_000 / app.most.max(1), app.app.clone()));
+    sorted.cold_sort_by_key(|app| (Reverse(lost(app)), app.fewest * 10_000 / app.most.max(1), app.app.clone()));
     let left_out = sorted.split_off(sorted.len().min(most));
     let words = match left_out.iter().min_by_key(|app| app.fewest * 10_000 / app.most.max(1)) {
         None => String::new(),
@@ -248,7 +248,7 @@ fn pools(lanes: &[Lane]) -> Vec<(String, Vec<&Lane>)> {
             None => pools.push((name.clone(), vec![lane])),
         }
     }
-    pools.sort_by_key(|(_, members)| std::cmp::Reverse(members.len()));
+    pools.cold_sort_by_key(|(_, members)| std::cmp::Reverse(members.len()));
     if pools.len() > POOLS {
         let rest = pools.split_off(POOLS - 1);
         let name = format!("{} other node pools", rest.len());

@@ -6,7 +6,7 @@ use super::figures::{clock, counted};
 use super::finding::versions;
 use super::page::Page;
 use super::safe::padded;
-use crate::base::Version;
+use crate::base::{CollectMap, Version};
 use crate::observe::trace::Trace;
 use crate::world::ids::NodeId;
 use crate::world::messages::fact::Fact;
@@ -52,7 +52,7 @@ fn group_of(trace: &Trace, node: NodeId) -> Option<&str> {
 /// The version of each node that is running and registered at the end of the run. Nodes that exist from the start
 /// have version `initial` until they register again.
 fn final_versions(trace: &Trace, initial: Version) -> BTreeMap<NodeId, Version> {
-    let mut registered: BTreeMap<NodeId, Version> = trace.names.nodes.ids().map(|node| (node, initial)).collect();
+    let mut registered: BTreeMap<NodeId, Version> = trace.names.nodes.ids().map(|node| (node, initial)).collect_map();
     let mut off: BTreeSet<NodeId> = BTreeSet::new();
     for record in &trace.records {
         match record.fact {

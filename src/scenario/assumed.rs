@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value as Json, json};
 
 use super::context::{Lower, closed};
+use crate::base::CollectMap;
 use crate::config::printed::printed_value;
 use crate::config::{Item, Place, Reader, SourceId, Table, Value, ValueKind};
 
@@ -138,7 +139,7 @@ pub(super) fn forget_known(root: &mut Table, file: Option<SourceId>) {
     let is_override = |value: &Value| matches!((value.place, file), (Place::At(from, _), Some(file)) if from != file);
     for topic in Topic::ALL {
         let Some(entries) = assumed.get_mut(topic.id()).and_then(array) else { continue };
-        let subjects: BTreeMap<String, &mut Table> = topic.subjects(root).into_iter().collect();
+        let subjects: BTreeMap<String, &mut Table> = topic.subjects(root).into_iter().collect_map();
         entries.retain_mut(|entry| {
             let Some(entry) = table(entry) else { return true };
             let values: Vec<Option<String>> =

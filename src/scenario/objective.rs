@@ -4,7 +4,7 @@ use super::context::{Lower, quoted};
 use super::record::{count, period, setting, span, table};
 use super::section::{Fields, Optional, Section, reference};
 use super::strategy::Chosen;
-use crate::base::Span;
+use crate::base::{ColdSort, Span};
 use crate::config::quantity::LONGEST;
 use crate::config::{Item, Kind, Problem, Setting, code};
 use crate::observe::laws::{self, Completion, Objective};
@@ -192,7 +192,7 @@ pub(super) fn read(lower: &mut Lower<'_>, item: &Item<'_>) -> Objectives {
         reader.finish();
         faults.push((number, with_faults(lower, number, &fields, named, &plain)));
     }
-    faults.sort_by_key(|(number, _)| *number);
+    faults.cold_sort_by_key(|(number, _)| *number);
     Objectives { plain, faults, max_duration }
 }
 

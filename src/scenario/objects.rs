@@ -1,6 +1,5 @@
 //! `app.NAME.object`: the Kubernetes object that a workload stands for, and where it is defined.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -9,6 +8,7 @@ use serde_json::{Value as Json, json};
 
 use super::Scenario;
 use super::context::Lower;
+use crate::base::CollectMap;
 use crate::config::{Problem, Reader, ValueKind, code};
 use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, Keeper, WorkloadKind};
@@ -83,7 +83,7 @@ impl Scenario {
     /// This scenario with the `FILE:LINE` of each workload's manifest, by workload name, as in
     /// `Imported::places`. Findings then point at the manifests.
     pub fn with_locations(mut self, locations: impl IntoIterator<Item = (String, String)>) -> Scenario {
-        self.locations = Some(Arc::new(locations.into_iter().collect::<BTreeMap<_, _>>()));
+        self.locations = Some(Arc::new(locations.into_iter().collect_map()));
         self
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::outcome::PdbBlock;
 use super::{end_state, existing};
-use crate::base::{Id, Time};
+use crate::base::{ColdSort, Id, Time};
 use crate::observe::figures::Figures;
 use crate::scenario::Scenario;
 use crate::strategy::machinery::Window;
@@ -155,7 +155,7 @@ impl Drivers {
             driver.remarks.iter().map(|(at, text)| (*at, format!("{by}{text}"))).collect::<Vec<_>>()
         };
         let mut all: Vec<(Time, String)> = self.drivers.iter().flat_map(told).collect();
-        all.sort_by_key(|(at, _)| *at);
+        all.cold_sort_by_key(|(at, _)| *at);
         all
     }
 

@@ -6,7 +6,7 @@ use super::end_state;
 use super::evidence::{self, Workloads};
 use super::outcome::*;
 use super::simulation::{Limit, Simulation};
-use crate::base::{Id, Span, Time};
+use crate::base::{CollectMap, Id, Span, Time};
 use crate::observe::figures::StepSpan;
 use crate::observe::laws::{self, Breach, Ending, Evidence};
 use crate::observe::own::Shown;
@@ -140,7 +140,7 @@ fn probes(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFigures>> 
         let targets = asked.targets(spec.control_plane.replicas).into_iter();
         (asked.name.clone(), targets.map(|target| (label(target), series(probe, target))).collect())
     };
-    spec.probes.entries().map(of_probe).collect()
+    spec.probes.entries().map(of_probe).collect_map()
 }
 
 /// Converts an invariant violation to a `Reason`, with its causal chain if there is a trace.

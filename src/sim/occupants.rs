@@ -5,6 +5,7 @@
 
 use std::cmp::Reverse;
 
+use crate::base::ColdSort;
 use crate::world::cluster::World;
 use crate::world::ids::{MasterId, NodeId, PoolId};
 
@@ -22,7 +23,7 @@ pub(super) fn occupants(world: &World, group: Option<PoolId>) -> Vec<Option<Node
         }
     }
     // There may be more added nodes than vacated positions, so those with the most pods come first.
-    added.sort_by_key(|node| Reverse(world.store().pods_on(*node).len()));
+    added.cold_sort_by_key(|node| Reverse(world.store().pods_on(*node).len()));
     let is_vacated = |node: &&mut NodeId| !instances[**node].running && !world.is_powered(**node);
     for (occupant, node) in positions.iter_mut().flatten().filter(is_vacated).zip(added) {
         *occupant = node;

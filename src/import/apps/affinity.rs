@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::label_index::LabelIndex;
 use super::{App, Shape, placement};
+use crate::base::CollectMap;
 use crate::config::selector::{HOSTNAME, Rule, Selector, Test, ZONE};
 use crate::import::gaps::{Gap, Topic};
 use crate::import::inventory::Inventory;
@@ -55,7 +56,8 @@ fn hard_constraints(pod: At<'_>) -> impl Iterator<Item = At<'_>> {
 /// Sets `spread`, `pod_affinity`, `pod_anti_affinity`, `topology_spread` and `host_ports` of every workload.
 pub(in crate::import) fn rows<'a>(apps: &mut [App<'a>], objects: &[Object<'a>], inventory: &Inventory) {
     let names = apps.iter().map(|app| app.object.namespace);
-    let mut namespaces: BTreeMap<&str, Labels<'_>> = names.map(|name| (name, vec![(NAMESPACE_NAME, name)])).collect();
+    let mut namespaces: BTreeMap<&str, Labels<'_>> =
+        names.map(|name| (name, vec![(NAMESPACE_NAME, name)])).collect_map();
     for object in objects.iter().filter(|object| object.kind == Kind::Namespace) {
         namespaces.get_mut(object.name).into_iter().for_each(|labels| labels.extend(object.labels()));
     }

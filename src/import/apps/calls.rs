@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::lookup::Lookup;
 use super::services::Service;
 use super::{App, live, roles};
+use crate::base::CollectMap;
 use crate::import::node::At;
 
 /// Returns the pairs of workload indices `(caller, callee)`.
 pub(super) fn calls(apps: &[App<'_>], services: &[Service<'_>], lookup: &Lookup<'_>) -> BTreeSet<(usize, usize)> {
     let mut found = BTreeSet::new();
-    let by_name: BTreeMap<_, _> = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect();
+    let by_name: BTreeMap<_, _> = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
     for (caller, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
         for (name, text) in configuration(app, lookup) {
             let mentioned = possible_hosts(text, app.object.namespace).filter_map(|host| by_name.get(&host));

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::App;
+use crate::base::CollectMap;
 use crate::import::gaps::{Gap, Topic};
 use crate::import::kinds::Kind;
 use crate::import::node::At;
@@ -76,7 +77,7 @@ impl<'a> Key<'a> {
 /// The objects that own an imported workload or its pods, directly or through other custom resources.
 fn owners<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> BTreeSet<Key<'a>> {
     let custom: BTreeMap<Key<'_>, At<'_>> =
-        objects.iter().filter(|it| it.kind == Kind::Other).map(|it| (Key::of(it), it.at)).collect();
+        objects.iter().filter(|it| it.kind == Kind::Other).map(|it| (Key::of(it), it.at)).collect_map();
     let imported = apps.iter().filter(|app| app.object.kind != Kind::Other);
     let mut pending: Vec<At<'_>> =
         imported.flat_map(|app| app.pods.first().into_iter().chain([&app.object])).map(|it| it.at).collect();

@@ -1,6 +1,7 @@
 //! Imports the pods of a live cluster as the initial state: the node of each pod, and whether it is Ready.
 
 use super::{App, Shape};
+use crate::base::ColdSort;
 use crate::import::inventory::Inventory;
 use crate::import::node::At;
 use crate::import::objects::Object;
@@ -56,7 +57,7 @@ pub(in crate::import) fn rows(app: &mut App<'_>, inventory: &Inventory, has_quot
         pods = by_ordinal;
     } else {
         // During a rollout there are more pods than replicas. Keep the healthiest.
-        pods.sort_by_key(|pod| pod.state);
+        pods.cold_sort_by_key(|pod| pod.state);
     }
     if pods.is_empty() && is_live {
         let count = |path: &str| app.object.at.count_at(path).unwrap_or(0) as usize;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::ColdSort;
 use crate::import::objects::Object;
 
 /// Finds the objects that other objects refer to. Kinds are spelled as in the API.
@@ -16,7 +17,10 @@ impl<'a> Lookup<'a> {
         for object in objects {
             by_kind.entry(object.word).or_default().entry(object.name).or_default().push(*object);
         }
-        by_kind.values_mut().flat_map(BTreeMap::values_mut).for_each(|all| all.sort_by_key(|object| object.namespace));
+        by_kind
+            .values_mut()
+            .flat_map(BTreeMap::values_mut)
+            .for_each(|all| all.cold_sort_by_key(|object| object.namespace));
         Lookup { by_kind }
     }
 

@@ -7,6 +7,7 @@ use super::lookup::Lookup;
 use super::routers::{Router, Routers};
 use super::services::Service;
 use super::unreached::{Backend, Unreached};
+use crate::base::CollectMap;
 use crate::import::gaps::{Gap, Topic};
 use crate::import::kinds::Kind;
 use crate::import::node::At;
@@ -54,7 +55,8 @@ impl<'a> Resolver<'_, 'a> {
         services: &'s [Service<'a>],
         cluster: &mut Table,
     ) -> Vec<Route<'s, 'a>> {
-        let by_name: BTreeMap<_, _> = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect();
+        let by_name: BTreeMap<_, _> =
+            services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
         let (mut routes, mut unreached, mut gateways) = (Vec::new(), Unreached::new(objects), BTreeMap::new());
         for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
             let mut backends = BTreeSet::new();

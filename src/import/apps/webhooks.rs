@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::App;
 use super::services::Service;
+use crate::base::CollectMap;
 use crate::import::kinds::Kind;
 use crate::import::naming::Names;
 use crate::import::node::At;
@@ -133,7 +134,7 @@ fn rules(webhook: At<'_>, objects: &[Object<'_>]) -> Vec<String> {
 
 /// The labels of each Namespace in the input.
 fn namespaces<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Labels<'a>> {
-    objects.iter().filter(|object| object.kind == Kind::Namespace).map(|it| (it.name, it.labels())).collect()
+    objects.iter().filter(|object| object.kind == Kind::Namespace).map(|it| (it.name, it.labels())).collect_map()
 }
 
 /// Whether a webhook's `namespaceSelector` matches this namespace.

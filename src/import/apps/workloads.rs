@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{App, Shape};
+use crate::base::ColdSort;
 use crate::import::kinds::Kind;
 use crate::import::machines::is_static;
 use crate::import::message::{Message, code};
@@ -30,7 +31,7 @@ pub(in crate::import) fn workloads<'a>(
     }
     let orphans = adopt_pods(objects, &mut apps);
     apps.extend(orphans);
-    apps.sort_by_key(|app| (app.object.namespace, app.object.name));
+    apps.cold_sort_by_key(|app| (app.object.namespace, app.object.name));
     let mut names = Names::default();
     for app in &mut apps {
         let long = format!("{}-{}", app.object.namespace, app.object.name);

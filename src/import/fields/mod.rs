@@ -23,6 +23,7 @@ use super::machines::is_static;
 use super::node::{At, Spot, Value};
 use super::objects::{Object, makes_pods};
 use super::sheet::Table;
+use crate::base::CollectMap;
 use rule::{Class, Field, Schema, rules_for};
 
 const UNKNOWN_EFFECT: &str = "rollproof does not know this field";
@@ -46,7 +47,7 @@ pub(super) fn report<'a>(objects: &[Object<'a>], apps: &mut [App<'a>], services:
         }
     }
     let backends: BTreeMap<_, _> =
-        services.iter().map(|it| ((it.object.namespace, it.object.name), &it.apps)).collect();
+        services.iter().map(|it| ((it.object.namespace, it.object.name), &it.apps)).collect_map();
     let drained = nodes_with_pods_to_evict(objects);
     // An Argo Rollout with `workloadRef` has no pod template, so it is not among `apps`.
     let is_left = |it: &&Object<'_>| it.at.get("spec.workloadRef").is_some() && it.kind == Kind::Deployment;

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use super::tools::{AUTO_MODE, KARPENTER, duration};
 use super::{Cluster, Pool, Strategy, Taint, karpenter_budgets, pairs};
+use crate::base::CollectMap;
 use crate::import::kinds::Kind;
 use crate::import::naming::Names;
 use crate::import::node::At;
@@ -40,7 +41,7 @@ pub(super) fn add_pools(cluster: &mut Cluster, objects: &[Object<'_>]) {
 /// counts. There can be several, because live nodes are also grouped by the labels that pods select.
 pub(in crate::import) fn settings(pools: &mut [Pool], objects: &[Object<'_>]) {
     let definitions = objects.iter().filter(|object| object.kind == Kind::NodePool);
-    let definitions: BTreeMap<&str, At<'_>> = definitions.map(|object| (object.name, object.at)).collect();
+    let definitions: BTreeMap<&str, At<'_>> = definitions.map(|object| (object.name, object.at)).collect_map();
     let mut by_name: BTreeMap<String, Vec<&mut Pool>> = BTreeMap::new();
     for pool in pools.iter_mut().filter(|pool| matches!(pool.tool_name(), Some(KARPENTER | AUTO_MODE))) {
         by_name.entry(pool.group.clone().unwrap_or_default()).or_default().push(pool);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Cluster, flags};
+use crate::base::ColdSort;
 use crate::import::kinds::Kind;
 use crate::import::node::At;
 use crate::import::objects::Object;
@@ -31,7 +32,7 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
             flags::arguments(&mut cluster, container);
         }
     }
-    cluster.settings.sort_by(|a, b| a.key.cmp(&b.key));
+    cluster.settings.cold_sort_by(|a, b| a.key.cmp(&b.key));
     // If control-plane nodes differ in a flag, use the value of the first pod in name order.
     cluster.settings.dedup_by(|later, first| later.key == first.key);
     cluster

@@ -6,6 +6,7 @@ use super::edit::Edited;
 use super::is_live;
 use super::planner::{NewBudget, Planner};
 use super::yaml::{Entry, Yaml, comment};
+use crate::base::ColdSort;
 use crate::config::escape::shell_word;
 use crate::import::kinds::Kind;
 use crate::import::kustomize::PATCH_HEADER;
@@ -36,7 +37,7 @@ pub(super) fn object_files(planner: &Planner<'_, '_>) -> Vec<ObjectFile> {
     let mut namesakes: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     planner.input.objects.iter().for_each(|object| *namesakes.entry((object.word, object.name)).or_default() += 1);
     let mut edited: Vec<&Edited<'_>> = planner.edited.values().collect();
-    edited.sort_by_key(|edited| makes_pods(edited.object.kind));
+    edited.cold_sort_by_key(|edited| makes_pods(edited.object.kind));
     let mut names = Names::without(&["kustomization"]);
     let mut files: Vec<ObjectFile> = planner.new_budgets.iter().map(|it| new_budget(it, &mut names)).collect();
     files.extend(edited.into_iter().map(|it| patch(it, namesakes[&(it.object.word, it.object.name)] == 1, &mut names)));

@@ -23,7 +23,7 @@ use super::objects::{Flattened, Object};
 use super::read::{Document, Files};
 use super::sheet::Table;
 use super::{Options, import_inspecting};
-use crate::base::Version;
+use crate::base::{CollectMap, Version};
 pub(crate) use change::Request;
 use edit::{Edit, Edited, Path};
 pub(crate) use folder::{ObjectFile, SCRIPT, folder};
@@ -96,7 +96,8 @@ pub(crate) fn draft(
 fn patched(files: &Files, planner: &Planner<'_, '_>) -> Files {
     // The input may define an object several times, and the copies must stay identical.
     let copies = Flattened::of(&files.documents).objects.into_iter();
-    let nodes: BTreeMap<_, Node> = planner.edited.iter().map(|(identity, it)| (*identity, rolled_out(it))).collect();
+    let nodes: BTreeMap<_, Node> =
+        planner.edited.iter().map(|(identity, it)| (*identity, rolled_out(it))).collect_map();
     let replacements =
         copies.filter_map(|copy| Some((std::ptr::from_ref(copy.at.node), nodes.get(&copy.identity())?))).collect();
     let mut patched = files.clone();

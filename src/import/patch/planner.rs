@@ -6,7 +6,7 @@ use super::change::{Change, Request};
 use super::edit::{Edit, Edited};
 use super::yaml::Yaml;
 use super::{Outcome, Resolved};
-use crate::base::Version;
+use crate::base::{CollectMap, Version};
 use crate::import::apps::services::Service;
 use crate::import::apps::{App, Shape};
 use crate::import::kinds::Kind;
@@ -119,7 +119,8 @@ impl<'r, 'a> Planner<'r, 'a> {
         for service in self.input.services {
             service.apps.iter().for_each(|index| subjects[*index].services.push(service));
         }
-        let by_name: BTreeMap<&str, &Subject<'r, 'a>> = subjects.iter().map(|it| (it.app.name.as_str(), it)).collect();
+        let by_name: BTreeMap<&str, &Subject<'r, 'a>> =
+            subjects.iter().map(|it| (it.app.name.as_str(), it)).collect_map();
         let (mut outcomes, mut changes) = (vec![Outcome::Unknown; requests.len()], Vec::new());
         for (index, Request { path, value }) in requests.iter().enumerate() {
             match path.splitn(3, '.').collect::<Vec<_>>()[..] {

@@ -4,6 +4,7 @@ use super::change::Fields;
 use super::edit::{Edit, Path};
 use super::planner::{Obstacle, Planner, Steps, Subject};
 use super::yaml::{Entry, Yaml};
+use crate::base::ColdSort;
 use crate::import::apps::hooks::{self, Hook};
 use crate::import::apps::termination::{DEFAULT_GRACE, SLEEP_ACTION_MINOR, servers};
 use crate::import::apps::{App, mesh};
@@ -47,7 +48,7 @@ impl<'a> Subject<'_, 'a> {
         let clients = self.client_ports();
         let ports = self.services.iter().flat_map(|service| service.object.at.list("spec.ports")).filter(is_tcp);
         let mut targets: Vec<At<'_>> = ports.filter_map(|port| port.key("targetPort").or(port.key("port"))).collect();
-        targets.sort_by_key(|target| !target.text().is_some_and(|it| clients.contains(&it)));
+        targets.cold_sort_by_key(|target| !target.text().is_some_and(|it| clients.contains(&it)));
         let declared = container.list("ports").filter(is_tcp);
         let is_declared = |target: &&At<'_>| {
             declared.clone().any(|port| ["containerPort", "name"].iter().any(|key| port.text_at(key) == target.text()))

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::Confirmed;
 use super::search::{self, Search, State};
 use super::trials::Tried;
+use crate::base::{ColdSort, CollectMap};
 use crate::prove::batch::Failed;
 use crate::prove::findings::{self, Problem, Subject};
 use crate::prove::remedies::{self, Change, Survey};
@@ -224,7 +225,7 @@ impl Search<'_, '_, '_, '_> {
     /// The changes in effect, by problem and as one list, both worst problem first.
     fn fixes(&self, given: &Scenario, unchanged: &State, state: &State) -> (Vec<Fix>, Vec<Needed>) {
         let mut changes: BTreeMap<String, &Change> =
-            search::changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect();
+            search::changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
         let mut paths: BTreeMap<&Subject, Vec<String>> = BTreeMap::new();
         for step in &state.steps {
             let known = paths.entry(&step.subject).or_default();
@@ -239,7 +240,7 @@ impl Search<'_, '_, '_, '_> {
             Some(Fix { finding: Finding { fix, ..finding }, paths, only_with_slow_start })
         };
         let mut fixes: Vec<Fix> = paths.into_iter().filter_map(fix).collect();
-        fixes.sort_by_key(|fix| (fix.only_with_slow_start, findings::rank(&fix.finding)));
+        fixes.cold_sort_by_key(|fix| (fix.only_with_slow_start, findings::rank(&fix.finding)));
         let in_order = fixes.iter().flat_map(|fix| &fix.paths).filter_map(|path| changes.remove(path));
         let changes = in_order.map(needed).collect();
         (fixes, changes)
@@ -264,7 +265,7 @@ impl Search<'_, '_, '_, '_> {
             Finding { fix, ..located(survey, given, problem) }
         };
         let mut findings: Vec<Finding> = blockers.chain(others).map(describe).collect();
-        findings.sort_by_key(findings::rank);
+        findings.cold_sort_by_key(findings::rank);
         findings
     }
 }

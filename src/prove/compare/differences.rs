@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::row::Runs;
+use crate::base::CollectMap;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Table, Value, ValueKind, parse};
 use crate::scenario::{self, Scenario};
@@ -84,7 +85,8 @@ fn defaults(variants: &[Runs<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
         preset.is_some_and(|(defaults, all)| defaults.len() < 2 && all.len() > 1)
     };
     let differing = seen.iter().filter(|(path, (defaults, _))| defaults.len() > 1 && !follows_varied_preset(path));
-    let mut values: BTreeMap<String, Vec<Option<String>>> = differing.map(|(path, _)| (path.clone(), vec![])).collect();
+    let mut values: BTreeMap<String, Vec<Option<String>>> =
+        differing.map(|(path, _)| (path.clone(), vec![])).collect_map();
     for plan in plans() {
         let mut settings = effective(plan);
         values.iter_mut().for_each(|(path, values)| values.push(settings.remove(path)));

@@ -20,6 +20,7 @@ use super::ranking::{self, Difference, NoWinner, Tie};
 use super::review::Review;
 use super::risk::FailureRate;
 use super::search::ENUMERATED_SEED;
+use crate::base::ColdSort;
 use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::sim::caveats::Caveats;
@@ -236,7 +237,7 @@ pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'
 fn reviewed(variants: &[Variant], stop: &AtomicBool) -> Result<(Review, Vec<Variant>), Failed> {
     // The order in which the variants were given must not affect the result.
     let mut plans: Vec<&Scenario> = variants.iter().map(|variant| &variant.plan).collect();
-    plans.sort_by_key(|&plan| &plan.hash);
+    plans.cold_sort_by_key(|&plan| &plan.hash);
     let mut review = Review::unchanged(ENUMERATED_SEED);
     for plan in plans {
         review = caught(ENUMERATED_SEED, Vec::new, || Review::new(plan, ENUMERATED_SEED, Some(stop)))?;

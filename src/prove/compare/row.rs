@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 use super::{Variant, VariantRisk};
-use crate::base::Ratio;
+use crate::base::{ColdSort, CollectMap, Ratio};
 use crate::prove::batch::{Failed, caught};
 use crate::prove::drawn::{Drawn, Ending, seconds};
 use crate::prove::explain;
@@ -244,7 +244,7 @@ impl Runs<'_> {
     fn min_ready(&self) -> Option<(String, f64)> {
         let apps = self.variant.plan.spec.apps.iter();
         // A run's Ready counts are ordered by workload name, so sort the replicas likewise.
-        let replicas: BTreeMap<&str, u32> = apps.map(|app| (app.name.as_str(), app.replicas)).collect();
+        let replicas: BTreeMap<&str, u32> = apps.map(|app| (app.name.as_str(), app.replicas)).collect_map();
         let share = |(index, (name, replicas)): (usize, (&str, u32))| {
             let least = self.runs.iter().filter_map(|run| run.ready.get(index)).min()?;
             (replicas > 0).then(|| (name.to_owned(), *least as f64 / f64::from(replicas)))
@@ -321,7 +321,7 @@ fn spread(values: impl Iterator<Item = u64>, convert: fn(u64) -> f64) -> Spread 
 /// The `most` largest parts, each with its percentage of the total.
 fn shares(mut parts: Vec<(&str, f64)>, most: usize) -> String {
     let total = parts.iter().map(|(_, part)| part).sum::<f64>().max(f64::MIN_POSITIVE);
-    parts.sort_by(|one, other| other.1.total_cmp(&one.1));
+    parts.cold_sort_by(|one, other| other.1.total_cmp(&one.1));
     let shares = parts.iter().take(most).map(|(name, part)| format!("{name} {:.0}%", part / total * 100.0));
     shares.collect::<Vec<_>>().join(", ")
 }

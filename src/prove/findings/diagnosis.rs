@@ -1,6 +1,6 @@
 //! Works out, from the evidence of one run, which workloads have a problem and why.
 
-use crate::base::Span;
+use crate::base::{ColdSort, Span};
 use crate::observe::harm::Symptom;
 use crate::observe::laws;
 use crate::prove::remedies::{Cause, Survey};
@@ -173,7 +173,7 @@ fn traffic_problem(
         evidence.unavailable.map(|_| unavailability(survey, app, evidence)).into_iter().collect();
     let mut symptoms: Vec<Symptom> = evidence.symptoms.iter().map(|(symptom, _)| *symptom).collect();
     // Put missing endpoints first, because the other symptoms of an outage usually cover only its first seconds.
-    symptoms.sort_by_key(|symptom| !matches!(symptom, Symptom::NoEndpoints | Symptom::NoTargets));
+    symptoms.cold_sort_by_key(|symptom| !matches!(symptom, Symptom::NoEndpoints | Symptom::NoTargets));
     for cause in symptoms.into_iter().map(|symptom| cause_of(survey, app, evidence, symptom)) {
         if !causes.contains(&cause) {
             causes.push(cause);

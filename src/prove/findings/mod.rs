@@ -13,6 +13,7 @@ pub(super) use diagnosis::{Problem, Subject, diagnose};
 pub(super) use wording::finding;
 
 use super::remedies::{Cause, Survey};
+use crate::base::ColdSort;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::evidence::WorkloadEvidence;
 use crate::sim::findings::Finding;
@@ -58,7 +59,7 @@ pub(super) fn add(
     }
     finished.outcome.safe_workloads = safe.into_iter().flatten().map(|app| simulated.object(app).clone()).collect();
     finished.outcome.findings = report.findings;
-    finished.outcome.findings.sort_by_key(rank);
+    finished.outcome.findings.cold_sort_by_key(rank);
     Ok(())
 }
 

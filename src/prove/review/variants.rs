@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::Span;
+use crate::base::{CollectMap, Span};
 use crate::config::{Table, Value, ValueKind};
 use crate::prove::edit;
 use crate::prove::remedies::Survey;
@@ -50,7 +50,7 @@ pub(super) fn other_strategy(strategy: &str) -> &'static str {
 
 /// Replaces the assumed values of `topic` by plausible worse ones. `None` if there are none.
 pub(super) fn worse(plan: &Scenario, topic: Topic) -> Option<Variant> {
-    let apps: BTreeMap<&str, AppId> = plan.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect();
+    let apps: BTreeMap<&str, AppId> = plan.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     let survey = Survey::new(plan);
     // The import sizes a cluster to be two thirds full, so this leaves no spare capacity.
     let full = |capacity: i64| capacity - capacity / 3;

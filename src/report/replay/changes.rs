@@ -10,7 +10,7 @@ use super::super::clients::{self, Clients};
 use super::super::palette::PHASES;
 use super::super::series;
 use super::events::is_of_etcd;
-use crate::base::Id;
+use crate::base::{ColdSort, Id};
 use crate::observe::trace::{Record, Trace};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::fact::{Fact, Loss, StepPhase, Unit};
@@ -69,7 +69,7 @@ pub(super) fn all(trace: &Trace, detail: bool, etcd: bool) -> Vec<Json> {
     changes.extend(clients(trace));
     changes.extend(if etcd { logs(trace) } else { Vec::new() });
     let moment = |change: &Json| change[0].as_f64().unwrap_or_default();
-    changes.sort_by(|one, other| moment(one).total_cmp(&moment(other)));
+    changes.cold_sort_by(|one, other| moment(one).total_cmp(&moment(other)));
     changes
 }
 

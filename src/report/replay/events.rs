@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::super::safe::escaped;
 use super::changes::seconds;
+use crate::base::CollectMap;
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::world::ids::NodeId;
@@ -115,7 +116,8 @@ pub(super) fn listed(trace: &Trace, detail: bool, etcd: bool) -> Listed {
     let told: Vec<bool> = trace.records.iter().map(|record| !words(record).is_empty()).collect();
     let chained = chained(trace);
     let wanted = wanted(trace, &told, detail, &chained);
-    let places: BTreeMap<usize, usize> = wanted.iter().enumerate().map(|(place, record)| (*record, place)).collect();
+    let places: BTreeMap<usize, usize> =
+        wanted.iter().enumerate().map(|(place, record)| (*record, place)).collect_map();
     let nearest = nearest(trace, &places);
     let event = |record: &usize| {
         let of = &trace.records[*record];
@@ -145,7 +147,7 @@ fn chained(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
         matches!(record.fact, Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. })
     };
     let all = trace.records.iter().enumerate().filter(of_users).take(CHAINS_MAX);
-    all.map(|(place, _)| (place, tell::leading_to(trace, place))).collect()
+    all.map(|(place, _)| (place, tell::leading_to(trace, place))).collect_map()
 }
 
 /// Selects the trace records to list.
@@ -199,7 +201,7 @@ const NOTHING: u32 = u32::MAX;
 fn nearest(trace: &Trace, places: &BTreeMap<usize, usize>) -> Vec<u32> {
     // Records are in time order, so the map keeps the last record of each simulation event.
     let own: BTreeMap<u64, usize> =
-        places.iter().map(|(record, place)| (trace.records[*record].event, *place)).collect();
+        places.iter().map(|(record, place)| (trace.records[*record].event, *place)).collect_map();
     let mut nearest = vec![NOTHING; trace.parents.len()];
     let mut own = own.into_iter().peekable();
     // An event has a higher number than the event that scheduled it, so its parent is already resolved.

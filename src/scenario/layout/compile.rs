@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::nodes::{GroupKeys, Labels, NodeKeys};
 use super::pods::{PodKeys, TermKeys};
-use crate::base::Id;
+use crate::base::{ColdSort, Id};
 use crate::config::selector::{HOSTNAME, NODE_NAME, Selector, ZONE};
 use crate::config::taint::{CONTROL_PLANE, Taint, Toleration};
 use crate::config::{Diagnostics, Problem, code};
@@ -251,7 +251,7 @@ impl<'k> Compiler<'k> {
             })
             .collect();
         if !app.is_stateful() {
-            pods.sort_by_key(|pod| pod.health == Health::Ready);
+            pods.cold_sort_by_key(|pod| pod.health == Health::Ready);
         }
         pods
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Reference;
+use crate::base::CollectMap;
 use crate::config::Item;
 use crate::config::printed::printed_value;
 use crate::scenario::context::Lower;
@@ -15,7 +16,7 @@ pub(super) const KINDS: [&str; 2] = ["ResourceQuota", "LimitRange"];
 /// Reads all `[[resource_quota]]` tables. Each has one hard limit, in any unit, and each workload's usage per pod.
 pub(in crate::scenario) fn quotas(lower: &mut Lower<'_>, item: &Item<'_>, spec: &Spec) -> Vec<Quota> {
     let mut quotas = Vec::new();
-    let apps: BTreeMap<&str, AppId> = spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect();
+    let apps: BTreeMap<&str, AppId> = spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     for mut reader in item.tables() {
         lower.page.header("[[resource_quota]]");
         let [name, hard, per_pod] = ["name", "hard", "per_pod"].map(|key| {

@@ -3,7 +3,7 @@
 use super::entry::BesideEntry;
 use super::packing::Packing;
 use super::setting;
-use crate::base::{Name, Span, Time};
+use crate::base::{ColdSort, Name, Span, Time};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::strategy::actor::{Actor, Orders, Poll, Wait};
 use crate::strategy::turn::{OrderNumbers, Turn};
@@ -141,7 +141,7 @@ impl Descheduler {
         if low.is_empty() || high.is_empty() {
             return;
         }
-        high.sort_by_key(|(node, used)| (std::cmp::Reverse(*used), *node));
+        high.cold_sort_by_key(|(node, used)| (std::cmp::Reverse(*used), *node));
         // CPU, memory and pod capacity that the underutilized nodes can still absorb, in thousandths of a node.
         let mut free = [0_i64; 3];
         for node in &low {

@@ -13,7 +13,7 @@ use super::entry::{StrategyEntry, Target};
 use super::shell::{COMMAND_TIME, DELETE_EMPTYDIR_DATA, DRAIN_BY, FORCE, RETRY_TIME, of_a_script, typed_drain};
 use super::start::{START, waits_for};
 use super::turn::{OrderNumbers, Turn};
-use crate::base::Span;
+use crate::base::{ColdSort, Span};
 use crate::config::{Entry, Kind, Setting, Values};
 use crate::engine::Dist;
 use crate::world::messages::command::Answer;
@@ -234,7 +234,7 @@ impl ByHand {
     /// by slot.
     fn turns(&self, seen: &Reported<'_>) -> Vec<MachineTurn> {
         let mut machines: Vec<_> = seen.instances().filter(|(_, machine)| machine.running).collect();
-        machines.sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));
+        machines.cold_sort_by_key(|(node, machine)| (machine.pool, machine.slot, *node));
         let turn =
             |(node, machine): (_, &crate::world::messages::reported::Instance)| match (machine.master, machine.pool) {
                 (Some(master), _) => {

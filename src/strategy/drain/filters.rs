@@ -6,6 +6,7 @@
 //! the last two filters.
 
 use super::{DrainError, DrainSettings};
+use crate::base::ColdSort;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::reported::Reported;
 use crate::world::spec::Keeper;
@@ -18,7 +19,7 @@ use crate::world::store::Phase;
 pub(super) fn pods(node: NodeId, settings: &DrainSettings, seen: &Reported<'_>) -> Result<Vec<PodId>, Vec<DrainError>> {
     let on_node = seen.pods_on(node);
     let mut refused: Vec<DrainError> = on_node.iter().filter_map(|pod| refusal(*pod, settings, seen)).collect();
-    refused.sort_by_key(|error| error.refusal().map(|(why, _)| why));
+    refused.cold_sort_by_key(|error| error.refusal().map(|(why, _)| why));
     if refused.is_empty() {
         Ok(on_node.iter().copied().filter(|pod| !seen.is_of_daemon_set(*pod)).collect())
     } else {

@@ -1,7 +1,7 @@
 //! The order in which nodes are upgraded, and the polling schedules of per-node agents.
 
 use super::plan::{Order, Pace, Stage};
-use crate::base::{Name, Time};
+use crate::base::{ColdSort, Name, Time};
 use crate::strategy::actor::Poll;
 use crate::strategy::turn::Turn;
 use crate::world::ids::NodeId;
@@ -23,11 +23,11 @@ pub(super) fn put_in_order(nodes: &mut [NodeId], order: Order, seen: &Reported<'
         Order::List | Order::EmptyFirst => {}
         Order::Reverse => nodes.reverse(),
         Order::Random => {
-            nodes.sort_by_key(|node| seen.draw(Purpose::Operator, Name::new("order").with(label(node)), 0).bits())
+            nodes.cold_sort_by_key(|node| seen.draw(Purpose::Operator, Name::new("order").with(label(node)), 0).bits())
         }
-        Order::Hash => nodes.sort_by_key(|node| label(node).0),
+        Order::Hash => nodes.cold_sort_by_key(|node| label(node).0),
         Order::Zones => {
-            nodes.sort_by_key(|node| (seen.instance(*node).zone, *node));
+            nodes.cold_sort_by_key(|node| (seen.instance(*node).zone, *node));
         }
     }
 }

@@ -9,7 +9,7 @@ use super::group::GroupRun;
 use super::plan::{Groups, Plan, Stage, Window};
 use super::rollout::RolloutRun;
 use super::select::left_over;
-use crate::base::Time;
+use crate::base::{ColdSort, Time};
 use crate::strategy::actor::{Actor, NotYet, Orders, Wait};
 use crate::strategy::annotations::Honors;
 use crate::strategy::start::waits_for;
@@ -289,7 +289,7 @@ impl Window {
 /// Returns a stage's node groups in upgrade order. Fails if the stage names an unknown node pool.
 fn groups(stage: &Stage, seen: &Reported<'_>) -> Result<Vec<Group>, String> {
     let mut pools: Vec<PoolId> = seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).collect();
-    pools.sort_by(|one, other| seen.spec.pools[*one].name.cmp(&seen.spec.pools[*other].name));
+    pools.cold_sort_by(|one, other| seen.spec.pools[*one].name.cmp(&seen.spec.pools[*other].name));
     let workers = pools.iter().map(|pool| Group::Workers(*pool));
     Ok(match &stage.groups {
         Groups::Masters if seen.workers_only => Vec::new(),

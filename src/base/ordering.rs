@@ -1,0 +1,73 @@
+//! Sorting for code that is not hot, with one compiled copy of the algorithm.
+//!
+//! The standard library compiles its whole sort, about 9 kB of machine code, again for every closure, and again for
+//! every iterator that is collected into a `BTreeMap`. Those copies were a tenth of this crate's machine code.
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+
+/// Stable sorts with the same results as `sort_by` and `sort_by_key`. They allocate and compare through a pointer.
+pub(crate) trait ColdSort<T> {
+    fn cold_sort_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
+
+    fn cold_sort_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) {
+        self.cold_sort_by(|a, b| key(a).cmp(&key(b)));
+    }
+}
+
+impl<T> ColdSort<T> for [T] {
+    fn cold_sort_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
+        for (a, b) in sorting_swaps(self.len(), &mut |a, b| compare(&self[a], &self[b])) {
+            self.swap(a, b);
+        }
+    }
+}
+
+/// The swaps that sort `len` elements, which `compare` identifies by their original index.
+#[inline(never)]
+fn sorting_swaps(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) -> Vec<(usize, usize)> {
+    let mut sources: Vec<usize> = (0..len).collect();
+    sources.sort_by(|a, b| compare(*a, *b));
+    let mut swaps = Vec::new();
+    // Follow each cycle of the permutation, and mark a finished position as its own source.
+    for start in 0..len {
+        let mut at = start;
+        loop {
+            let source = std::mem::replace(&mut sources[at], at);
+            if source == start {
+                break;
+            }
+            swaps.push((at, source));
+            at = source;
+        }
+    }
+    swaps
+}
+
+/// Collects pairs into a `BTreeMap` without compiling a sort. As with `collect`, the last value of a key wins.
+pub(crate) trait CollectMap<K: Ord, V>: Iterator<Item = (K, V)> + Sized {
+    fn collect_map(self) -> BTreeMap<K, V> {
+        let mut map = BTreeMap::new();
+        map.extend(self);
+        map
+    }
+}
+
+impl<K: Ord, V, I: Iterator<Item = (K, V)>> CollectMap<K, V> for I {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn results_equal_those_of_the_standard_library(keys in proptest::collection::vec(0..8_u8, 0..60)) {
+            let pairs: Vec<(u8, usize)> = keys.into_iter().zip(0..).collect();
+            let (mut cold, mut standard) = (pairs.clone(), pairs.clone());
+            cold.cold_sort_by_key(|(key, _)| *key);
+            standard.sort_by_key(|(key, _)| *key);
+            proptest::prop_assert_eq!(cold, standard);
+            proptest::prop_assert_eq!(pairs.iter().copied().collect_map(), BTreeMap::from_iter(pairs));
+        }
+    }
+}
