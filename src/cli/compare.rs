@@ -93,14 +93,21 @@ fn risk_options(asked: &Compare) -> Result<Option<RiskOptions>, Failure> {
     let mut options = RiskOptions::default();
     if asked.faults == 0 {
         let help = "add --faults 1 to rank the variants by their risk under one fault";
-        return match asked.kinds.is_empty() && asked.mtbf.is_none() && asked.bound.is_none() {
+        return match asked.kinds.is_empty()
+            && asked.invariants.is_empty()
+            && asked.mtbf.is_none()
+            && asked.bound.is_none()
+        {
             true => Ok(None),
-            false => Err(Failure::Input(format!("error: --kinds, --mtbf and --bound need faults\n  help: {help}"))),
+            false => Err(Failure::Input(format!(
+                "error: --kinds, --invariants, --mtbf and --bound need faults\n  help: {help}"
+            ))),
         };
     }
     if !asked.kinds.is_empty() {
         options.proof.kinds = super::prove::fault_kinds(&asked.kinds)?;
     }
+    options.proof.laws = super::prove::invariants(&asked.invariants)?;
     options.proof.confidence = asked.confidence;
     options.proof.bound = asked.bound.unwrap_or(options.proof.bound);
     options.failure_rate = asked.mtbf.map(|mtbf| FailureRate::MtbfS(mtbf.as_secs_f64())).unwrap_or_default();
@@ -133,7 +140,7 @@ fn question(base: &Scenario, variants: &[Variant], asked: &Compare) -> String {
         "model": MODEL_VERSION, "program": env!("CARGO_PKG_VERSION"),
     });
     if asked.faults > 0 {
-        question["risk"] = json!([asked.kinds, asked.bound, asked.mtbf.map(|mtbf| mtbf.as_nanos())]);
+        question["risk"] = json!([asked.kinds, asked.invariants, asked.bound, asked.mtbf.map(|mtbf| mtbf.as_nanos())]);
     }
     question.to_string()
 }
@@ -154,6 +161,7 @@ fn command(asked: &Compare) -> Vec<String> {
     if asked.faults > 0 {
         option("--faults", asked.faults.to_string());
         option("--kinds", asked.kinds.join(","));
+        option("--invariants", asked.invariants.join(","));
         option("--mtbf", asked.mtbf.map(|mtbf| mtbf.to_string()).unwrap_or_default());
         option("--bound", asked.bound.map(|bound| bound.to_string()).unwrap_or_default());
     }

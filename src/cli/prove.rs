@@ -137,13 +137,17 @@ pub(super) fn fault_kinds(names: &[String]) -> Result<Vec<&'static FaultEntry>, 
     ask::kinds(names).map_err(|error| unknown_name(&error, error.nearest, "faults"))
 }
 
+/// Resolves the names of `--invariants`. `None` if there are none, which stands for those of the objective.
+pub(super) fn invariants(names: &[String]) -> Result<Option<Vec<&'static str>>, Failure> {
+    let laws = ask::laws(names).map_err(|error| unknown_name(&error, error.nearest, "invariants"))?;
+    Ok((!laws.is_empty()).then_some(laws))
+}
+
 fn ask(asked: &Prove) -> Result<Ask, Failure> {
-    let kinds = fault_kinds(&asked.kinds)?;
-    let laws = ask::laws(&asked.laws).map_err(|error| unknown_name(&error, error.nearest, "invariants"))?;
     let ask = Ask {
         faults: asked.faults,
-        kinds,
-        laws: (!laws.is_empty()).then_some(laws),
+        kinds: fault_kinds(&asked.kinds)?,
+        laws: invariants(&asked.laws)?,
         seeds: asked.seeds,
         bound: asked.bound,
         confidence: asked.confidence,

@@ -96,7 +96,9 @@ pub(super) fn cautions(found: &Comparison) -> Vec<String> {
             "The risk under one fault could not be measured for {names}. `rollproof prove` on that variant says why."
         )
     });
-    [missed, skipped, unmeasured, defaults, ignored].into_iter().flatten().collect()
+    let partial =
+        found.fault_invariants.as_ref().map(|laws| format!("The runs with faults check only {}.", listed(laws)));
+    [missed, skipped, unmeasured, partial, defaults, ignored].into_iter().flatten().collect()
 }
 
 fn on_seeds(some: u64, all: u64) -> String {

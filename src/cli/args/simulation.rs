@@ -269,6 +269,10 @@ pub(crate) struct Compare {
     #[arg(long, value_name = "KIND", value_delimiter = ',', help_heading = FAULTS)]
     pub(crate) kinds: Vec<String>,
 
+    /// Invariants to check under faults (see `rollproof list invariants`) [default: those in the scenario's objective]
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = values::invariant, help_heading = FAULTS)]
+    pub(crate) invariants: Vec<String>,
+
     /// Mean time between failures of each kind on each node or pod [default: 90d]
     #[arg(long, value_name = "TIME", value_parser = values::mtbf, help_heading = FAULTS)]
     pub(crate) mtbf: Option<rollproof::base::Span>,

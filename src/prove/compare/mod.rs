@@ -68,6 +68,9 @@ pub struct Comparison {
     /// The kinds of fault that those risks cover.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fault_kinds: Vec<&'static str>,
+    /// The invariants that those risks cover. `None` for those of the objective.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fault_invariants: Option<Vec<&'static str>>,
     /// The variants in the order of the ranking.
     pub rows: Vec<Row>,
     /// Each other variant against the first, on the same seeds.
@@ -208,6 +211,7 @@ pub fn compare_risks(
         factors: grid.factors.clone(),
         settings: Vec::new(),
         failure_rate: risk.map(|options| options.failure_rate),
+        fault_invariants: risk.and_then(|options| options.proof.laws.clone()),
         fault_kinds: risk.iter().flat_map(|options| &options.proof.kinds).map(|kind| kind.entry.name).collect(),
         rows,
         pairs: ranking.pairs,
