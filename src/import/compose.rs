@@ -28,6 +28,8 @@ pub(super) struct Composed {
     pub(super) places: Vec<(String, String)>,
     /// `NAMESPACE/NAME` of each workload.
     pub(super) names: Vec<String>,
+    /// The Kubernetes version before the upgrade.
+    pub(super) version: crate::base::Version,
 }
 
 /// Builds all tables of a scenario from the objects.
@@ -98,7 +100,7 @@ pub(super) fn compose(
     tables.extend(budgets.into_iter().chain(quotas.into_iter().map(|(_, table)| table)).chain(webhooks));
     tables.append(&mut cluster.actors);
     tables.push(strategy);
-    Composed { tables, messages, apps: count, machines, workloads, places, names }
+    Composed { tables, messages, apps: count, machines, workloads, places, names, version }
 }
 
 /// Returns a warning if there are workloads but none of them has simulated clients.

@@ -6,6 +6,7 @@ use super::message::{Message, code};
 use super::node::At;
 use super::objects::Object;
 use super::page::place;
+use crate::base::Version;
 use crate::world::behaviour::removed_apis::removed_api;
 
 /// The fields read by the import that hold an integer, or an integer or a percentage.
@@ -28,8 +29,11 @@ const NUMBERS: [&str; 16] = [
     "partition",
 ];
 
+/// The first Kubernetes minor version with `policy/v1`. Source: KEP-85.
+pub(super) const POLICY_V1_MINOR: u16 = 21;
+
 /// Warns about quoted numbers, removed API versions and input without workloads.
-pub(super) fn doubts(objects: &[Object<'_>], names: &[String]) -> Vec<Message> {
+pub(super) fn doubts(objects: &[Object<'_>], names: &[String], version: Version) -> Vec<Message> {
     let mut found = Vec::new();
     for object in objects {
         if is_of_the_api(object.kind) {
@@ -38,7 +42,8 @@ pub(super) fn doubts(objects: &[Object<'_>], names: &[String]) -> Vec<Message> {
         let name = format!("{}/{}", object.api, object.word);
         // A live object is exported in the requested API version, which may differ from that of its manifest.
         let is_live = object.at.get("metadata.uid").is_some();
-        if let Some(gone) = removed_api(&name).filter(|_| !is_live) {
+        let can_migrate = !matches!(object.kind, Kind::Budget) || version.at_least(1, POLICY_V1_MINOR);
+        if let Some(gone) = removed_api(&name).filter(|_| !is_live && can_migrate) {
             let text = format!(
                 "{name} is not served after Kubernetes 1.{}; `kubectl apply` rejects it on later versions",
                 gone.minor - 1

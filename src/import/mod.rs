@@ -140,12 +140,12 @@ fn import_inspecting(files: &Files, options: &Options, inspect: patch::Inspect<'
         messages.push(none_found(&messages, !objects.is_empty()));
         return Err(Unusable { messages });
     }
-    messages.extend(doubts::doubts(&objects, &files.names));
+    let place = |at: At<'_>| page::place(at.spot(), &files.names);
+    let mut composed = compose::compose(&objects, &plan, &place, inspect);
+    messages.extend(doubts::doubts(&objects, &files.names, composed.version));
     if files.live.is_none() {
         messages.extend(incomplete_dump::warnings(&objects));
     }
-    let place = |at: At<'_>| page::place(at.spot(), &files.names);
-    let mut composed = compose::compose(&objects, &plan, &place, inspect);
     messages.extend(composed.messages.iter().cloned());
     let gaps = gaps::collect(&messages, &composed.tables, &files.names, &options.wanted);
     if let Some(head) = composed.tables.first_mut() {

@@ -7,13 +7,12 @@ use super::planner::{NewBudget, Obstacle, Planner, Steps, template};
 use super::yaml::{Entry, Yaml};
 use crate::config::selector::{HOSTNAME, ZONE};
 use crate::import::apps::{App, Shape};
+use crate::import::doubts::POLICY_V1_MINOR;
 use crate::import::kinds::Kind;
 use crate::import::node::At;
 use crate::import::objects::Object;
 use crate::import::selector::Selector;
 
-/// The first Kubernetes minor version with `policy/v1`. Source: KEP-85.
-const POLICY_V1_MINOR: u16 = 21;
 /// The first minor version that enables `unhealthyPodEvictionPolicy` by default. Source: KEP-3017.
 const EVICTION_POLICY_MINOR: u16 = 27;
 /// The first minor version that enables `topologySpreadConstraints` by default. Source: KEP-895.

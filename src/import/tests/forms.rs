@@ -108,3 +108,14 @@ fn an_endless_stream_without_objects_is_refused_early() {
     let error = Files::read(&["-".into()], &mut endless).expect_err("there is no object").to_string();
     assert!(error.contains("first 4 MiB"), "{error}");
 }
+
+#[test]
+fn a_beta_pdb_is_no_warning_before_policy_v1_exists() {
+    let pdb = "---\napiVersion: policy/v1beta1\nkind: PodDisruptionBudget\nmetadata: {name: web}\n\
+               spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}\n";
+    for (to, warns) in [("1.21", false), ("1.22", true)] {
+        let options = Options { to: Some(to.to_owned()), ..Options::default() };
+        let found = imported_with(&(deployment("", "") + pdb), &options);
+        assert_eq!(found.messages.iter().any(|message| message.text.contains("not served")), warns, "{to}");
+    }
+}
