@@ -34,6 +34,9 @@ type Key = [u64; 2];
 /// A short stream of random values for a single decision, determined by the seed and the decision's key.
 #[derive(Clone, Copy, Debug)]
 pub struct Draw {
+    /// The Philox key, until the first value is needed. Many draws are never used, such as those of a fixed delay.
+    key: Option<u64>,
+    /// The Philox counter while there is a `key`, and then its output.
     block: [u64; 2],
     count: u64,
 }
@@ -60,7 +63,7 @@ impl Draws {
             Some(&key) => key,
             None => self.key_beyond(purpose),
         };
-        Draw { block: philox::block(key[0], [name.0, ordinal ^ key[1]]), count: 0 }
+        Draw { key: Some(key[0]), block: [name.0, ordinal ^ key[1]], count: 0 }
     }
 
     #[cold]
@@ -89,9 +92,17 @@ impl Draw {
         let count = self.count;
         self.count += 1;
         match count {
-            0 => self.block[0],
+            0 => self.first(),
             _ => mix(self.block[1].wrapping_add(count.wrapping_mul(GOLDEN))),
         }
+    }
+
+    #[inline(never)]
+    fn first(&mut self) -> u64 {
+        if let Some(key) = self.key.take() {
+            self.block = philox::block(key, self.block);
+        }
+        self.block[0]
     }
 
     /// Returns a uniformly distributed integer in `0..n`, or 0 if `n` is 0.
@@ -203,14 +214,14 @@ mod tests {
 
     #[test]
     fn floats_stay_within_their_ends() {
-        let mut highest = Draw { block: [u64::MAX, 0], count: 0 };
-        let mut lowest = Draw { block: [0, 0], count: 0 };
+        let mut highest = Draw { key: None, block: [u64::MAX, 0], count: 0 };
+        let mut lowest = Draw { key: None, block: [0, 0], count: 0 };
         let (mut highest_open, mut lowest_open) = (highest, lowest);
         assert!(highest.unit() < 1.0 && lowest.unit() == 0.0);
         assert!(highest_open.open_unit() < 1.0 && lowest_open.open_unit() > 0.0);
-        let normals = [u64::MAX, 0].map(|word| Draw { block: [word, 0], count: 0 }.normal());
+        let normals = [u64::MAX, 0].map(|word| Draw { key: None, block: [word, 0], count: 0 }.normal());
         assert!(normals[0] > 8.0 && normals[0] < 8.3 && normals[1] > -8.3 && normals[1] < -8.0, "{normals:?}");
-        let waits = [u64::MAX, 0].map(|word| Draw { block: [word, 0], count: 0 }.exponential());
+        let waits = [u64::MAX, 0].map(|word| Draw { key: None, block: [word, 0], count: 0 }.exponential());
         assert!(waits[0] > 0.0 && waits[1] < 37.0, "{waits:?}");
     }
 

@@ -24,7 +24,7 @@ use crate::config::{no_text, utf16};
 pub const MAX_BYTES: u64 = 1 << 30;
 /// Most files of a folder: no more are looked at.
 pub const MAX_FILES: usize = MAX_ENTRIES;
-/// Standard input that has named no object after so many bytes holds none; it is also all that a scenario may have.
+/// Standard input is rejected if no Kubernetes object appears within this many bytes.
 const SNIFFED: usize = 4 << 20;
 /// What standard input is called.
 const STDIN: &str = "<stdin>";

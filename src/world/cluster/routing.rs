@@ -11,7 +11,7 @@ use crate::world::tables::watch::ClientKind;
 impl World {
     #[inline(never)]
     pub(super) fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision) {
-        let from = if self.store.touched(from, to).is_some() { from } else { Revision(0) };
+        let from = if self.store.reaches_back(from) { from } else { Revision(0) };
         self.rules.set(node, to);
         if from > Revision(0) {
             let mut last = None;

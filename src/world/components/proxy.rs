@@ -61,7 +61,7 @@ struct Proxy {
 /// All simulated kube-proxies.
 #[derive(Clone, Debug, Default)]
 pub struct Proxies {
-    nodes: IdVec<NodeId, Option<Box<Proxy>>>,
+    nodes: IdVec<NodeId, Option<Proxy>>,
 }
 
 impl Proxies {
@@ -78,7 +78,7 @@ impl Proxies {
             rest: Span::ZERO,
             rests_until: Time::ZERO,
         };
-        self.nodes.push(client.map(proxy).map(Box::new))
+        self.nodes.push(client.map(proxy))
     }
 
     /// The API client of a node's kube-proxy, if that kube-proxy is simulated.

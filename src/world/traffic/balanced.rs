@@ -66,16 +66,12 @@ impl Traffic {
         }
     }
 
-    /// Updates the node's class on the load balancers of `apps`, after its rules for them changed. Settle their client
-    /// groups first, and refresh them afterwards. Returns the workloads for which the class changed.
-    pub(super) fn reclassify(&mut self, node: NodeId, apps: &[AppId], ctx: &Ctx<'_>) -> Vec<AppId> {
-        let mut moved = Vec::new();
-        for &app in apps {
-            let Some(before) = self.class_of(node, app) else { continue };
-            self.classify(node, app, ctx);
-            moved.extend((self.class_of(node, app) != Some(before)).then_some(app));
-        }
-        moved
+    /// Updates the node's class on the workload's load balancer, after its rules for the workload changed. Settle the
+    /// client groups first, and refresh them afterwards. Returns whether the class changed.
+    pub(super) fn reclassify(&mut self, node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
+        let Some(before) = self.class_of(node, app) else { return false };
+        self.classify(node, app, ctx);
+        self.class_of(node, app) != Some(before)
     }
 
     /// Updates the node's class on all load balancers after its power or network link changed. `was_up` says whether it

@@ -58,7 +58,7 @@ use std::sync::Arc;
 use backends::{Backends, Life};
 use calls::Desks;
 use groups::Group;
-use view::{NAT_AFTER_FILTER, Views};
+use view::{NAT_AFTER_FILTER, RuleChanges, Views};
 
 use crate::base::{IdVec, Name, Time};
 use crate::engine::Generation;
@@ -175,6 +175,8 @@ pub enum TrafficEvent {
 pub struct Traffic {
     backends: Backends,
     views: Views,
+    /// Reusable buffers for [`Traffic::rules_changed`].
+    rule_changes: RuleChanges,
     groups: IdVec<GroupId, Group>,
     ledgers: IdVec<GroupId, Ledger>,
     /// For each workload, the client groups that send requests to it or through it.
@@ -222,6 +224,7 @@ impl Traffic {
         let mut traffic = Traffic {
             backends,
             views: Views::default(),
+            rule_changes: RuleChanges::default(),
             asking: Arc::new(asking),
             seated: Arc::new(seated),
             groups: ids.iter().map(|id| Group::new(*id, ctx)).collect(),
@@ -334,34 +337,44 @@ impl Traffic {
     }
     /// Applies a kube-proxy sync that moved a node's rules from EndpointSlice revision `from` to `to`.
     pub fn rules_changed(&mut self, node: NodeId, from: Revision, to: Revision, ctx: &mut Ctx<'_>) {
-        let apps = self.views.touched(node, from, to, ctx);
-        if apps.is_empty() {
-            return;
+        let mut changes = std::mem::take(&mut self.rule_changes);
+        self.views.touched(node, from, to, &mut changes, ctx);
+        if !changes.apps.is_empty() {
+            self.apply_rules(node, from, to, &mut changes, ctx);
         }
-        let groups = self.views.looking(node, &apps);
+        self.rule_changes = changes;
+    }
+    fn apply_rules(
+        &mut self,
+        node: NodeId,
+        from: Revision,
+        to: Revision,
+        changes: &mut RuleChanges,
+        ctx: &mut Ctx<'_>,
+    ) {
         // A node's first sync adds a client, which changes every other client's share of the requests.
-        self.settle_at((from != Revision(0)).then_some(node), &groups, ctx);
-        if self.views.advance(node, &apps, from, to, ctx) {
+        self.settle_at((from != Revision(0)).then_some(node), &changes.groups, ctx);
+        if self.views.advance(node, changes, from, to, ctx) {
             let mut draw = ctx.draw(Purpose::ProxySync, self.backends.machine_name(node).part(1), to.0);
             ctx.after(NAT_AFTER_FILTER.sample(&mut draw), Event::Traffic(TrafficEvent::Forwards { node }));
         }
-        let moved = self.reclassify(node, &apps, ctx);
-        let (views, backends) = (&self.views, &self.backends);
-        let mut others = groups;
-        others.retain(|id| {
+        changes.apps.retain(|app| self.reclassify(node, *app, ctx));
+        let (views, backends, reclassified) = (&self.views, &self.backends, &changes.apps);
+        changes.groups.retain(|id| {
             let group = &mut self.groups[*id];
             let rests = group.is_at_rest(ctx) && views.has_same_picks(node, group.app)
-                || group.depends_only_on_classes(ctx) && !moved.contains(&group.app);
+                || group.depends_only_on_classes(ctx) && !reclassified.contains(&group.app);
             from == Revision(0) || !rests && !group.follows_rules((node, from, to), views, backends, ctx)
         });
-        self.refresh_at(Some(node), &others, ctx);
+        self.refresh_at(Some(node), &changes.groups, ctx);
     }
     fn forwards(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let apps = self.views.between(node);
-        let groups = self.views.looking(node, &apps);
+        let RuleChanges { apps, groups, .. } = self.views.between(node);
         self.settle_at(Some(node), &groups, ctx);
         self.views.forward(node);
-        self.reclassify(node, &apps, ctx);
+        for app in apps {
+            self.reclassify(node, app, ctx);
+        }
         self.refresh_at(Some(node), &groups, ctx);
     }
     /// Marks the CPUs shared by all hosts as contended until `until`.

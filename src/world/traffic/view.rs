@@ -49,6 +49,16 @@ impl PodsByApp {
     }
 }
 
+/// What one kube-proxy sync changes, among the workloads that are tracked on its node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RuleChanges {
+    pub(super) apps: Vec<AppId>,
+    /// The pods whose endpoints change, sorted. Empty if the node's rules are rebuilt.
+    pods: Vec<(AppId, PodId)>,
+    /// The client groups that use the node's rules for `apps`, sorted.
+    pub(super) groups: Vec<GroupId>,
+}
+
 /// An index of one node's entries in `Views::rules`.
 #[derive(Clone, Debug, Default)]
 struct NodeRules {
@@ -235,7 +245,7 @@ impl Views {
     /// Updates a router pod's routes to EndpointSlice revision `to`.
     pub(super) fn reroute(&mut self, front: PodId, to: Revision, ctx: &Ctx<'_>) {
         let from = self.follows.insert(front, to).unwrap_or(Revision(0));
-        let resumes = from != Revision(0) && ctx.store.touched(from, to).is_some();
+        let resumes = from != Revision(0) && ctx.store.reaches_back(from);
         for ((_, app), view) in self.routes.range_mut((front, AppId(0))..=(front, AppId(u32::MAX))) {
             if !resumes {
                 *view = View::of_router(*app, to, &mut self.pods, ctx);
@@ -254,47 +264,45 @@ impl Views {
             self.rules[app].remove(&node);
         }
     }
-    /// Returns the client groups that use the node's rules for any of `apps`.
-    pub(super) fn looking(&self, node: NodeId, apps: &[AppId]) -> Vec<GroupId> {
-        if let [app] = apps {
-            return self.kept(node, *app).map_or_else(Vec::new, |kept| kept.askers.clone());
-        }
-        let askers = apps.iter().filter_map(|app| self.kept(node, *app)).map(|kept| &kept.askers);
-        let mut groups: Vec<GroupId> = askers.flatten().copied().collect();
-        groups.sort_unstable();
-        groups.dedup();
-        groups
+    /// Sets `changes.groups` to the client groups that use the node's rules for any of `changes.apps`.
+    fn find_groups(&self, node: NodeId, changes: &mut RuleChanges) {
+        changes.groups.clear();
+        changes
+            .groups
+            .extend(changes.apps.iter().filter_map(|app| self.kept(node, *app)).flat_map(|kept| &kept.askers));
+        changes.groups.sort_unstable();
+        changes.groups.dedup();
     }
-    /// Returns the tracked workloads whose rules on the node change between EndpointSlice revisions `from` and `to`.
-    pub(super) fn touched(&self, node: NodeId, from: Revision, to: Revision, ctx: &Ctx<'_>) -> Vec<AppId> {
-        let Some(rules) = self.nodes.get(node) else { return Vec::new() };
-        if from == Revision(0) {
-            return rules.apps.iter().collect();
+    /// Fills `changes` with what changes on the node between EndpointSlice revisions `from` and `to`.
+    pub(super) fn touched(&self, node: NodeId, from: Revision, to: Revision, changes: &mut RuleChanges, ctx: &Ctx<'_>) {
+        changes.apps.clear();
+        changes.pods.clear();
+        match self.nodes.get(node) {
+            None => {}
+            Some(rules) if from == Revision(0) => changes.apps.extend(rules.apps.iter()),
+            Some(rules) => {
+                let touched = ctx.store.endpoints_touched(from, to).map(|pod| (ctx.store.pods().app(pod), pod));
+                changes.pods.extend(touched.filter(|(app, _)| rules.apps.contains(*app)));
+                changes.pods.sort_unstable();
+                changes.apps.extend(changes.pods.iter().map(|(app, _)| *app));
+                changes.apps.dedup();
+            }
         }
-        let touched = ctx.store.endpoints_touched(from, to).map(|pod| ctx.store.pods().app(pod));
-        let mut apps: Vec<AppId> = touched.filter(|app| rules.apps.contains(*app)).collect();
-        apps.sort_unstable();
-        apps.dedup();
-        apps
+        self.find_groups(node, changes);
     }
-    /// Updates the node's rules for `apps`, the result of [`Views::touched`], from EndpointSlice revision `from` to `to`.
+    /// Updates the node's rules from EndpointSlice revision `from` to `to`. `changes` is the result of [`Views::touched`].
     /// Returns whether any workload gains its first endpoint.
     pub(super) fn advance(
         &mut self,
         node: NodeId,
-        apps: &[AppId],
+        changes: &RuleChanges,
         from: Revision,
         to: Revision,
         ctx: &Ctx<'_>,
     ) -> bool {
-        let pods = ctx.store.pods();
-        let mut touched = Vec::new();
-        if from != Revision(0) {
-            touched.extend(ctx.store.endpoints_touched(from, to).map(|pod| (pods.app(pod), pod)));
-            touched.sort_unstable();
-        }
+        let (pods, touched, falls_back) = (ctx.store.pods(), &changes.pods, falls_back(node, ctx));
         let mut gains_first = false;
-        for &app in apps {
+        for &app in &changes.apps {
             let Some(Kept { view, same_picks, .. }) = self.rules[app].get_mut(&node) else { continue };
             if from == Revision(0) {
                 (*view, *same_picks) = (View::of_node(node, app, to, &mut self.pods, ctx), false);
@@ -302,7 +310,7 @@ impl Views {
             }
             let was_rejecting = view.between || view.names_nobody();
             *same_picks = view.is_even() && view.endpoints.iter().any(|(_, endpoint)| *endpoint == Endpoint::Ready);
-            (view.falls_back, view.weight) = (falls_back(node, ctx), weight(app, to, ctx));
+            (view.falls_back, view.weight) = (falls_back, weight(app, to, ctx));
             let own = &touched[touched.partition_point(|(other, _)| *other < app)..];
             for &(_, pod) in own.iter().take_while(|(other, _)| *other == app) {
                 let endpoint = pods.endpoint_at(pod, to);
@@ -321,11 +329,13 @@ impl Views {
     pub(super) fn has_same_picks(&self, node: NodeId, app: AppId) -> bool {
         self.kept(node, app).is_some_and(|kept| kept.same_picks)
     }
-    /// Returns the workloads whose rules on the node are between the filter and nat commits.
-    pub(super) fn between(&self, node: NodeId) -> Vec<AppId> {
+    /// Returns the workloads whose rules on the node are between the filter and nat commits, with their client groups.
+    pub(super) fn between(&self, node: NodeId) -> RuleChanges {
         let mut apps = self.nodes.get(node).map_or_else(Vec::new, |rules| rules.between.clone());
         apps.retain(|app| self.get(node, *app).is_some_and(View::is_between));
-        apps
+        let mut changes = RuleChanges { apps, ..RuleChanges::default() };
+        self.find_groups(node, &mut changes);
+        changes
     }
     /// Records that the node's nat table has been committed, so its rules forward connections.
     pub(super) fn forward(&mut self, node: NodeId) {
