@@ -2,7 +2,7 @@
 //!
 //! A single run has no known end, so it shows how far the cluster's own clock has come.
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -140,7 +140,7 @@ impl Drop for Told {
 pub(crate) struct Progress {
     since: Instant,
     bar: OnceCell<ProgressBar>,
-    what: &'static str,
+    what: RefCell<String>,
     shown: bool,
 }
 
@@ -151,7 +151,12 @@ impl Progress {
         reason = "the progress display needs the wall clock; no simulation result depends on it"
     )]
     pub(crate) fn new(what: &'static str, shown: bool) -> Progress {
-        Progress { since: Instant::now(), bar: OnceCell::new(), what, shown }
+        Progress { since: Instant::now(), bar: OnceCell::new(), what: RefCell::new(what.to_owned()), shown }
+    }
+
+    /// Labels the following progress as one of several runs of a stage, of which `done` have finished.
+    pub(crate) fn set_stage(&self, what: &str, done: u64, of: u64) {
+        self.what.replace(format!("{what}, {} of {of}", done + 1));
     }
 
     /// The work has come to this simulated time, in seconds.
@@ -159,7 +164,11 @@ impl Progress {
         if !self.shown || self.since.elapsed() < PATIENCE {
             return;
         }
-        self.bar.get_or_init(|| self.start()).set_message(format!("{}: simulated time {}", self.what, clock(seconds)));
+        self.bar.get_or_init(|| self.start()).set_message(format!(
+            "{}: simulated time {}",
+            self.what.borrow(),
+            clock(seconds)
+        ));
     }
 
     fn start(&self) -> ProgressBar {

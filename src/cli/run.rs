@@ -45,8 +45,10 @@ pub(crate) fn run(args: &Args, run: &Run, terminal: &mut Terminal) -> Result<Exi
     }
     let progress = Progress::new("simulating", terminal.shows_progress());
     let report = |seconds: f64| progress.set(seconds);
+    let stage = |what: &str, done, of| progress.set_stage(what, done, of);
     let watch = sim::Watch { trace, progress: Some(&report), stop: Some(terminal.interrupt().flag()) };
-    let mut finished = review::run(&plan, run.seed, watch).map_err(|error| failure(&error, run.seed))?;
+    let mut finished =
+        review::run_with_progress(&plan, run.seed, watch, &stage).map_err(|error| failure(&error, run.seed))?;
     if finished.outcome.verdict == Verdict::Refuted {
         finished.outcome.next_command = advise::command(&run.plan);
         finished.outcome.next =

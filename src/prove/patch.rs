@@ -59,7 +59,7 @@ use crate::scenario::{self, Scenario};
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, Outcome, Watch};
+use crate::sim::{self, Needs, Outcome, Watch};
 use crate::strategy::catalog::CATALOG;
 
 /// The changes of an [`Advice`] as Kubernetes patches.
@@ -206,12 +206,12 @@ impl Patch {
     }
 
     /// Simulates `patched`, the scenario of [`Patch::import`], on seeds 1 to `seeds`, without and with the manual changes.
+    /// Once [`Work::over`] is true, it simulates no further seeds but the first, and each [`Trial`] counts those that ran.
     ///
     /// # Errors
     /// If a run is stopped or cannot finish.
     pub fn verify(&self, patched: &Scenario, seeds: u64, work: &mut Work<'_>) -> Result<Verified, Failed> {
         let crew = Crew::new(work)?;
-        crew.tell("testing the patched manifests", 0, 0);
         let patch_only = Trial::of(patched, seeds, &crew)?;
         let sets: Vec<String> = self.manual.iter().map(|change| format!("{}={}", change.path, change.value)).collect();
         let complete =
@@ -228,13 +228,14 @@ fn request(path: String, change: &Needed) -> Request {
 
 /// The part of an outcome that a trial sums up.
 struct Sample {
+    seed: u64,
     verdict: Verdict,
     figures: Came,
     affected: Vec<String>,
 }
 
 impl Sample {
-    fn of(outcome: Outcome) -> Sample {
+    fn of(seed: u64, outcome: Outcome) -> Sample {
         let figures = Came {
             lost: outcome.requests.lost,
             exposed_s: outcome.requests.exposed_s,
@@ -245,7 +246,7 @@ impl Sample {
         let by_app = outcome.requests.by_app.into_iter();
         let affected =
             by_app.filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0).map(|(name, _)| name).collect();
-        Sample { verdict: outcome.verdict, figures, affected }
+        Sample { seed, verdict: outcome.verdict, figures, affected }
     }
 }
 
@@ -253,7 +254,9 @@ impl Trial {
     /// Replaces the verdict of the advice, which was found by changing the scenario, if the manifests have another.
     pub fn correct(&self, advice: &mut Advice) {
         // A search that ran out of time may have failed on a seed beyond those that it counted.
-        let has_other_seeds = advice.out_of_time && advice.verdict == Verdict::Refuted;
+        advice.out_of_time |= self.figures.seeds < advice.after.seeds;
+        let has_other_seeds = advice.out_of_time
+            && (advice.verdict == Verdict::Refuted || advice.after.failing > 0 && self.verdict == Verdict::Holds);
         if advice.verdict != self.verdict && !has_other_seeds {
             (advice.verdict, advice.caveats) = (self.verdict, self.caveats.clone());
             (advice.after, advice.findings) = (self.figures, self.findings.clone());
@@ -279,36 +282,42 @@ impl Trial {
     }
 
     fn simulate(plan: &Scenario, seeds: u64, crew: &Crew<'_, '_>) -> Result<Trial, Failed> {
-        let stop = crew.stop();
+        let (stop, over) = (crew.stop(), crew.over());
+        crew.tell("testing the patched manifests", 0, seeds);
         let watch = || Watch { stop: Some(stop), ..Watch::default() };
         let review = caught(ENUMERATED_SEED, Vec::new, || Review::new(plan, ENUMERATED_SEED, Some(stop)))?;
         let basis = review.basis(plan);
         let sample = |seed: &u64| match stop.load(Ordering::Relaxed) {
             true => Err(Failed::Stopped),
-            false => caught(*seed, Vec::new, || sim::run(&basis, *seed, watch())).map(|it| Sample::of(it.outcome)),
+            false if *seed != ENUMERATED_SEED && over() => Ok(None),
+            false => caught(*seed, Vec::new, || sim::run_for(Needs::Totals, &basis, *seed, watch()))
+                .map(|it| Some(Sample::of(*seed, it.outcome))),
         };
         let all: Vec<u64> = (1..=seeds).collect();
-        let samples: Vec<Sample> = crew.side_by_side(&all, sample).into_iter().collect::<Result<_, _>>()?;
-        let reviewed = |seed| caught(seed, Vec::new, || review::run(plan, seed, watch())).map(|it| it.outcome);
-        let mut failing: Vec<(u64, &Sample)> =
-            (1..).zip(&samples).filter(|(_, it)| it.verdict != Verdict::Holds).collect();
+        let samples: Vec<Sample> =
+            crew.side_by_side(&all, sample).into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
+        let reviewed = |seed| {
+            let run = || review::run_with_progress(plan, seed, watch(), crew.work().progress);
+            caught(seed, Vec::new, run).map(|it| it.outcome)
+        };
+        let mut failing: Vec<&Sample> = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect();
         // The review of a failing seed may blame assumed infrastructure, and then the next failing seed decides.
-        failing.sort_by_key(|(seed, sample)| (sample.verdict != Verdict::Refuted, *seed));
+        failing.sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
         let outcome = loop {
-            let Some((seed, sample)) = failing.first() else { break reviewed(ENUMERATED_SEED)? };
-            let outcome = reviewed(*seed)?;
+            let Some(sample) = failing.first() else { break reviewed(ENUMERATED_SEED)? };
+            let outcome = reviewed(sample.seed)?;
             if outcome.verdict == sample.verdict {
                 break outcome;
             }
             failing.remove(0);
         };
         let highest = |figure: fn(&Came) -> f64| samples.iter().map(|it| figure(&it.figures)).fold(0.0, f64::max);
-        let affected: BTreeSet<&String> = failing.iter().flat_map(|(_, sample)| &sample.affected).collect();
+        let affected: BTreeSet<&String> = failing.iter().flat_map(|sample| &sample.affected).collect();
         Ok(Trial {
             verdict: outcome.verdict,
             seed: outcome.seed,
             figures: Came {
-                seeds,
+                seeds: samples.len() as u64,
                 failing: failing.len() as u64,
                 lost: samples.iter().map(|sample| sample.figures.lost).sum(),
                 exposed_s: highest(|it| it.exposed_s),

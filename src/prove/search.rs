@@ -15,7 +15,7 @@ use super::objective::held_to;
 use super::outage::{self, Term};
 use super::placement::Aimed;
 use super::report::{HeldTo, Proof, QuietDay, Scope, Stage};
-use super::review::Review;
+use super::review::{Monitor, Review};
 use super::risk::{FailureRate, RiskMap, Risks};
 use super::sampled::{Question, Runner, Sampling};
 use super::shortcuts::{SAMPLE_FOLLOWED, SAMPLE_WHOLE, STANDING};
@@ -127,7 +127,9 @@ pub(super) fn prove_to(
         return Ok(proof);
     }
     let simulated = proof.verdict;
-    proof.caveats = despite_time_budget(stop, over, |stop| review.caveats(&without_faults(&basis), simulated, stop))?;
+    proof.caveats = despite_time_budget(stop, over, |stop| {
+        review.caveats(&without_faults(&basis), simulated, Monitor::new(stop, work.progress))
+    })?;
     proof.existing_problems = sim::existing_problems(&basis, ENUMERATED_SEED);
     proof.verdict = proof.caveats.verdict(simulated);
     if let (Verdict::Holds, Some(objection)) = (simulated, proof.caveats.objection()) {

@@ -32,6 +32,7 @@ pub(crate) use faults::{Arrivals, Scripted};
 pub use follow::Calm;
 pub use outcome::Outcome;
 pub use simulation::{Finished, InternalError, Simulation, Watch, run, settles_within};
+pub(crate) use simulation::{Needs, run_for};
 pub(crate) use state::Grain;
 pub use sweep::{Sweep, sweep};
 

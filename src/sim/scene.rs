@@ -1,7 +1,7 @@
 //! What a fault would meet at a moment, without names. Two targets in the same situation are alike: what befalls one says
 //! what would befall the other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::occupants::{control_plane_occupant, occupants};
 use super::simulation::Simulation;
@@ -9,7 +9,7 @@ use crate::base::{Id, IdVec};
 use crate::fault::Target;
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::fact::{StepPhase, Unit};
-use crate::world::spec::Spec;
+use crate::world::spec::{Place, Spec};
 use crate::world::store::{Component, NodeReady};
 
 /// More than so many others of a kind make no difference: an app that has two ready pods elsewhere serves on.
@@ -223,25 +223,26 @@ impl Scene<'_> {
     }
 }
 
-/// What each app is like: apps that differ in their names, their requests a second and in replicas beyond what makes a
-/// difference have the same number.
+/// Numbers the classes of equivalent workloads. Within a class, workloads differ only in their names, resource requests
+/// and request rates, in which and how many workloads call them, and in replicas beyond three.
 pub fn likeness(spec: &Spec) -> IdVec<AppId, u32> {
-    let mut known: Vec<String> = Vec::new();
+    let mut budgets: IdVec<AppId, Vec<_>> = spec.apps.ids().map(|_| Vec::new()).collect();
+    for budget in &spec.budgets {
+        budget.apps.iter().for_each(|app| budgets[*app].push((&budget.rule, budget.unhealthy, budget.apps.len())));
+    }
+    let mut clients: IdVec<AppId, BTreeSet<String>> = spec.apps.ids().map(|_| BTreeSet::new()).collect();
+    for group in spec.groups.iter() {
+        let place = Some(group.place).filter(|place| !matches!(place, Place::App(_)));
+        clients[group.app].insert(format!("{:?}", (group.connections, place, group.via.is_some(), group.timeout)));
+    }
+    let mut known = BTreeMap::new();
     let number = |app: AppId| {
         let mut own = spec.apps[app].clone();
         own.name.clear();
         own.replicas = own.replicas.min(ENOUGH + 1);
         (own.cpu, own.memory) = (0, 0);
-        let rules: Vec<_> = spec.budgets.iter().filter(|budget| budget.apps.contains(&app)).collect();
-        let rules: Vec<_> = rules.iter().map(|budget| (&budget.rule, budget.unhealthy, budget.apps.len())).collect();
-        let users: Vec<_> = spec.groups.iter().filter(|group| group.app == app).collect();
-        let users = users.iter().map(|group| (group.connections, group.place, group.via.is_some(), group.timeout));
-        let text = format!("{own:?} {rules:?} {:?}", users.collect::<Vec<_>>());
-        let place = known.iter().position(|other| *other == text);
-        place.unwrap_or_else(|| {
-            known.push(text);
-            known.len() - 1
-        }) as u32
+        let next = known.len() as u32;
+        *known.entry(format!("{own:?} {:?} {:?}", budgets[app], clients[app])).or_insert(next)
     };
     spec.apps.ids().map(number).collect()
 }

@@ -111,7 +111,7 @@ pub struct Simulation {
     pub(super) drivers: Drivers,
     pub(super) faults: Faults,
     pub(super) figures: Figures,
-    /// `None` in the runs of a proof, unless the verdict depends on which workload is harmed.
+    /// `None` if only totals are needed, unless the verdict depends on which workload is harmed.
     pub(super) harms: Option<Box<Harms>>,
     accepts_findings: bool,
     pub(super) own: Watched,
@@ -175,6 +175,23 @@ pub fn run(scenario: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished,
     Simulation::new(scenario, seed, watch.trace)?.complete(scenario, watch)
 }
 
+/// What a caller reads from an outcome that is not itself reported. It never reads latencies or requests in flight.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Needs {
+    /// The verdict and the figures.
+    Totals,
+    /// Also the evidence from which findings are derived.
+    Findings,
+}
+
+/// Like [`run`], but skips the work that the caller does not need. The verdict, losses and digest are the same.
+pub(crate) fn run_for(needs: Needs, plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, InternalError> {
+    if watch.is_stopped() {
+        return Err(InternalError::Stopped { at: Time::ZERO });
+    }
+    Simulation::new(plan, seed, watch.trace)?.limited_to(needs).complete(plan, watch)
+}
+
 impl Simulation {
     /// A run at time zero.
     ///
@@ -230,7 +247,11 @@ impl Simulation {
     /// end, what each app had, and the steps of the upgrade.
     pub(crate) fn briefly(mut self) -> Simulation {
         self.brief = true;
-        self.harms = self.harms.filter(|_| self.accepts_findings);
+        self.limited_to(Needs::Totals)
+    }
+
+    fn limited_to(mut self, needs: Needs) -> Simulation {
+        self.harms = self.harms.filter(|_| needs == Needs::Findings || self.accepts_findings);
         self.world.forgo_latencies();
         self
     }
@@ -494,4 +515,23 @@ pub fn settles_within(spec: &Spec) -> Span {
     let machines = pools.chain([machine(&plane.machine, &plane.group)]);
     let slowest = machines.max().unwrap_or_default() + spec.apps.iter().map(app).max().unwrap_or_default();
     CYCLE_MAX.max((slowest + spec.control_plane.controllers.toleration) * 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::{self, shipped};
+
+    #[test]
+    fn skipping_unneeded_work_changes_no_verdict_or_loss() {
+        let plan = scenario::parse("plan.toml", shipped::find("no-prestop").unwrap().text, &[], None).unwrap();
+        let whole = run(&plan, 2, Watch::default()).unwrap().outcome;
+        assert!(whole.requests.lost > 0 && !whole.workloads.is_empty());
+        for needs in [Needs::Totals, Needs::Findings] {
+            let part = run_for(needs, &plan, 2, Watch::default()).unwrap().outcome;
+            assert_eq!((&part.digest, &part.reasons), (&whole.digest, &whole.reasons));
+            assert_eq!((part.requests.lost, part.requests.exposed_s), (whole.requests.lost, whole.requests.exposed_s));
+            assert_eq!(part.workloads == whole.workloads, needs == Needs::Findings);
+        }
+    }
 }

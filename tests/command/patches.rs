@@ -7,9 +7,11 @@ use std::sync::atomic::AtomicBool;
 
 use rollproof::import::{Files, Options, import};
 use rollproof::prove::advise::{Question, advise};
+use rollproof::prove::patch::Patch;
 use rollproof::prove::{NoJournal, Work};
 use rollproof::report::kustomize;
 use rollproof::scenario::Scenario;
+use rollproof::sim::outcome::Verdict;
 use serde_json::{Value, json};
 
 use crate::common;
@@ -115,4 +117,26 @@ fn workload_records_alone_still_give_a_component() {
     assert!(patch.contains("- name: web\n          lifecycle:\n            preStop:\n              sleep:"), "{patch}");
     let files = kustomize::files(&advice, &[], version);
     assert!(files.len() == 1 && files[0].1.contains("# By hand: Set app.web.pre_stop"), "{files:?}");
+}
+
+#[test]
+fn a_verification_without_time_counts_its_seeds_and_overturns_no_failure() {
+    let (files, options) = (Files::of_text("web.yaml", WEB).unwrap(), Options::default());
+    let scenario = Scenario::from_toml(&import(&files, &options).unwrap().scenario).unwrap();
+    let (stop, stages) = (AtomicBool::new(false), std::sync::Mutex::new(Vec::new()));
+    let progress = |stage: &str, _, total| stages.lock().unwrap().push((stage.to_owned(), total));
+    let mut work = Work { jobs: 1, progress: &progress, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let mut question = Question::default();
+    question.seeds = 3;
+    let mut advice = advise(&scenario, &question, &mut work).unwrap();
+    assert!(stages.lock().unwrap().iter().any(|(stage, total)| stage == "testing the assumptions" && *total > 1));
+
+    let patch = Patch::new(&advice, &scenario, &files, &options).unwrap();
+    let patched = Scenario::from_toml(&patch.import(&options).unwrap().scenario).unwrap();
+    work.over = &|| true;
+    let trial = patch.verify(&patched, 3, &mut work).unwrap().patch_only;
+    assert_eq!((trial.verdict, trial.figures.seeds), (Verdict::Holds, 1));
+    (advice.verdict, advice.after.failing) = (Verdict::Refuted, 1);
+    trial.correct(&mut advice);
+    assert_eq!((advice.verdict, advice.out_of_time), (Verdict::Refuted, true));
 }

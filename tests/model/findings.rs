@@ -205,6 +205,24 @@ fn a_search_without_time_reports_the_unchanged_scenario() {
     assert!(advice.out_of_time && advice.changes.is_empty() && advice.verdict == Verdict::Refuted, "{advice:#?}");
 }
 
+#[test]
+fn advice_for_a_large_cluster_also_fixes_the_workloads_that_few_seeds_spare() {
+    let exposed = "replicas = 2\ncpu = 10\nmemory = 10\nreadiness = {}\npre_stop = \"10s\"";
+    let mut apps: String = (0..100).map(|index| server(&format!("a{index}"), exposed)).collect();
+    apps += &server("sound", SOUND);
+    let plan = scenario::document(&cluster("kubeadm", &apps)).replace("count = 3", "count = 6");
+    let plan = Scenario::from_toml(&plan).unwrap();
+    let (stop, mut question) = (AtomicBool::new(false), Question::default());
+    question.events = Some(1);
+    let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
+    let advice = advise(&plan, &question, &mut work).unwrap();
+    assert_eq!((advice.verdict, advice.after.seeds), (Verdict::Holds, 8), "{:#?}", advice.findings);
+    assert_eq!(advice.changes.iter().filter(|change| change.path.ends_with(".pdb")).count(), 100);
+    assert!(advice.changes.iter().all(|change| change.of != "sound"));
+    let presumed = advice.fixes.iter().find(|fix| fix.observed_in.is_some()).expect("one seed spares some workloads");
+    assert!(presumed.finding.problem.starts_with("same risk as a") && presumed.finding.lost == 0, "{presumed:#?}");
+}
+
 fn workload() -> impl Strategy<Value = String> {
     let pdb = prop::sample::select(vec!["\"none\"", "{ max_unavailable = 1 }", "{ min_available = \"100%\" }"]);
     let role = prop::sample::select(vec!["stateless", "data-store", "singleton"]);

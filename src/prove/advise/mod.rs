@@ -6,6 +6,7 @@
 
 mod faults;
 mod kept;
+mod peers;
 mod result;
 mod search;
 mod trials;
@@ -18,7 +19,7 @@ pub use result::{Advice, Came, Fix, Needed, Remains};
 use super::batch::{Crew, Failed, Work, caught};
 use super::findings::Subject;
 use super::remedies::{Cause, Change};
-use super::review::{self, Review};
+use super::review::{self, Monitor, Review};
 use super::search::ENUMERATED_SEED;
 use crate::scenario::assumed::Topic;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
@@ -34,7 +35,8 @@ pub struct Question {
     pub seeds: u64,
     /// Scenario paths that must not change, such as `app.web.replicas` or `strategy`.
     pub keep: Vec<String>,
-    /// Uses fewer seeds if the confirmation would take more simulation events than this. `None` means all seeds.
+    /// Uses fewer seeds if the confirmation would take more simulation events than this. Events count several times in
+    /// a cluster with many client groups, where they take longer. `None` means all seeds.
     pub events: Option<u64>,
     /// If above 0, the changes must also pass the default proof with one fault.
     pub faults: u32,
@@ -51,10 +53,10 @@ pub const SHORT_RUN: u64 = 150_000;
 /// The most seeds on which candidates are compared at first. Longer runs than [`SHORT_RUN`] get fewer.
 const FIRST_SEEDS: u64 = 4;
 /// The fewest seeds on which the changes are confirmed, however long a run takes.
-const CONFIRMING_SEEDS_MIN: u64 = 4;
+const CONFIRMING_SEEDS_MIN: u64 = 8;
 /// One in this many confirming seeds is also run with slow start-ups.
 const SLOW_SHARE: usize = 4;
-/// The confirming seeds that run between two checks of the time budget.
+/// The confirming seeds that run between two checks for new problems.
 const SEEDS_PER_BATCH: usize = 16;
 /// The most times that the search resumes because the confirmation found a new problem.
 const RESUMPTIONS_MAX: usize = 3;
@@ -74,12 +76,13 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
     let basis = review.basis(plan);
     let mut search = Search::new(&basis, Trials::new(&basis, &crew), &asked.keep, ENUMERATED_SEED);
     let mut unchanged = search.unchanged()?;
-    let events = search.trials.events_per_run.get();
-    search.seeds = (1..=(FIRST_SEEDS * SHORT_RUN / events).min(FIRST_SEEDS).min(asked.seeds).max(1)).collect();
+    let cost = search.trials.cost_per_run();
+    search.fixes_peers = cost > SHORT_RUN;
+    search.seeds = (1..=(FIRST_SEEDS * SHORT_RUN / cost).min(FIRST_SEEDS).min(asked.seeds).max(1)).collect();
     if search.seeds.len() > 1 {
         unchanged = search.unchanged()?;
     }
-    let affordable = asked.events.map_or(asked.seeds, |most| (most / events).max(CONFIRMING_SEEDS_MIN));
+    let affordable = asked.events.map_or(asked.seeds, |most| (most / cost).max(CONFIRMING_SEEDS_MIN));
     let all: Vec<u64> = (1..=affordable.min(asked.seeds).max(1)).collect();
     let (mut state, mut confirmed) = search.confirmed_changes(&mut unchanged, &all)?;
     let holds = confirmed.usual.failing.is_empty() && state.blockers.is_empty();
@@ -93,14 +96,14 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
         search.conclude(&mut advice, plan, &state, hardened);
     }
     // Runs without faults would make a change against a flaw look useless.
-    if search.trials.events_per_run.get() <= SHORT_RUN && !had_flaws {
+    if search.trials.cost_per_run() <= SHORT_RUN && !had_flaws {
         search.weigh(&state, &mut advice.changes)?;
     }
     advice.application_changes = search.application_changes(&state)?;
     let changed = Trials::new(plan, &crew).changed(&search::changes(&state.steps));
     let advised = review.basis(changed.as_ref().unwrap_or(plan));
-    crew.tell("testing the assumptions", 0, 0);
-    advice.caveats = caught(ENUMERATED_SEED, Vec::new, || review.caveats(&advised, advice.verdict, stop))?;
+    let monitor = Monitor::new(stop, crew.work().progress);
+    advice.caveats = caught(ENUMERATED_SEED, Vec::new, || review.caveats(&advised, advice.verdict, monitor))?;
     advice.verdict = advice.caveats.verdict(advice.verdict);
     advice.existing_problems = sim::existing_problems(&basis, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
@@ -173,7 +176,8 @@ impl Search<'_, '_, '_, '_> {
         for seeds in rest.chunks(SEEDS_PER_BATCH).take_while(|_| !self.is_out_of_time()) {
             let slow_seeds = &seeds[..state.slow_plan.as_ref().map_or(0, |_| seeds.len() / SLOW_SHARE)];
             let slow_plan = state.slow_plan.as_ref().unwrap_or(&state.plan);
-            let [usual, slow] = self.trials.run([(&state.plan, seeds), (slow_plan, slow_seeds)])?;
+            let [usual, slow] =
+                self.trials.run_until([(&state.plan, seeds), (slow_plan, slow_seeds)], self.trials.crew.over())?;
             let is_new = |subject: &Subject| {
                 let is_blocker = subject.workload().is_some_and(|app| state.blockers.contains_key(&app));
                 !is_blocker && !state.problems.contains_key(subject)

@@ -64,6 +64,10 @@ pub struct Fix {
     pub paths: Vec<String>,
     /// Whether the problem occurs only if pods start more slowly, or exit sooner, than assumed.
     pub only_with_slow_start: bool,
+    /// If set, the problem was not observed in this workload but in the named one, which is configured alike. Only
+    /// advice for large clusters, which is tested on few seeds, has such fixes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub observed_in: Option<ObjectName>,
 }
 
 /// A problem that no change removes.
@@ -234,8 +238,14 @@ impl Search<'_, '_, '_, '_> {
             let usual = unchanged.usual.problems.get(subject);
             let finding = located(&self.survey, given, usual.or(self.original.get(subject))?);
             let fix = remedies::summary(paths.iter().filter_map(|path| changes.get(path).copied()));
-            let only_with_slow_start = usual.is_none() && unchanged.slow.problems.contains_key(subject);
-            Some(Fix { finding: Finding { fix, ..finding }, paths, only_with_slow_start })
+            let example = self.peers.get(subject).copied().filter(|_| usual.is_none());
+            let observed = example.map_or_else(|| subject.clone(), Subject::Workload);
+            let only_with_slow_start =
+                !unchanged.usual.problems.contains_key(&observed) && unchanged.slow.problems.contains_key(&observed);
+            let observed_in = example.map(|app| self.survey.plan.object(app).clone());
+            let problem = observed_in.as_ref().map(|other| format!("same risk as {}", other.qualified()));
+            let finding = Finding { fix, problem: problem.unwrap_or_else(|| finding.problem.clone()), ..finding };
+            Some(Fix { finding, paths, only_with_slow_start, observed_in })
         };
         let mut fixes: Vec<Fix> = paths.into_iter().filter_map(fix).collect();
         fixes.sort_by_key(|fix| (fix.only_with_slow_start, findings::rank(&fix.finding)));

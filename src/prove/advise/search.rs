@@ -3,8 +3,11 @@
 //! Workloads are nearly independent, so each round changes all of them at once and reads the result per workload. The
 //! number of runs therefore depends on how many kinds of problem there are, and not on the number of workloads.
 
+use std::cell::RefCell;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::peers::{self, Presumed};
 use super::trials::{Trials, Tried, if_healthy, with_slow_start};
 use crate::base::Span;
 use crate::prove::batch::Failed;
@@ -73,14 +76,36 @@ fn is_worse(one: Option<&Problem>, other: Option<&Problem>) -> bool {
     })
 }
 
+/// What distinguishes the runs of one candidate from those of another.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    /// The value of each changed path.
+    values: BTreeMap<String, String>,
+    /// The workloads that the changes are for.
+    changed: BTreeSet<AppId>,
+    blockers: Vec<AppId>,
+}
+
+/// A candidate's results on the first seeds of the search.
+#[derive(Clone, Default)]
+struct Simulated {
+    usual: Tried,
+    slow: Tried,
+}
+
 /// The search for one scenario.
 pub(super) struct Search<'p, 'c, 'a, 'w> {
     pub(super) trials: Trials<'p, 'c, 'a, 'w>,
     pub(super) survey: Survey<'p>,
     /// The paths that must not change.
     keep: &'p [String],
-    /// The seeds on which candidates are compared.
+    /// The seeds on which candidates are compared. Seeds are only ever appended.
     pub(super) seeds: Vec<u64>,
+    simulated: RefCell<BTreeMap<Candidate, Simulated>>,
+    /// Whether a standard fix is also applied to the workloads that are configured alike.
+    pub(super) fixes_peers: bool,
+    /// The subjects that were changed for that reason, each with the workload that showed the problem.
+    pub(super) peers: BTreeMap<Subject, AppId>,
     /// The values that were tried, by path.
     tried: BTreeMap<String, Vec<String>>,
     /// Each subject's problem before any change was made for it.
@@ -93,8 +118,19 @@ pub(super) struct Search<'p, 'c, 'a, 'w> {
 
 impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
     pub(super) fn new(plan: &'p Scenario, trials: Trials<'p, 'c, 'a, 'w>, keep: &'p [String], seed: u64) -> Self {
-        let (tried, original, withdrawn, fault_kinds) = Default::default();
-        Search { trials, survey: Survey::new(plan), keep, seeds: vec![seed], tried, original, withdrawn, fault_kinds }
+        Search {
+            trials,
+            survey: Survey::new(plan),
+            keep,
+            seeds: vec![seed],
+            simulated: RefCell::default(),
+            fixes_peers: false,
+            peers: BTreeMap::new(),
+            tried: BTreeMap::new(),
+            original: BTreeMap::new(),
+            withdrawn: BTreeMap::new(),
+            fault_kinds: Vec::new(),
+        }
     }
 
     pub(super) fn is_out_of_time(&self) -> bool {
@@ -123,14 +159,25 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
         let is_tested = |app: &AppId| changed.contains(app) || self.survey.is_start_up_assumed(*app);
         let served = plan.spec.apps.ids().filter(|app| self.survey.has_clients(*app));
         let slow_plan = with_slow_start(&plan, served.filter(is_tested));
-        let slow_seeds = if slow_plan.is_some() { &self.seeds[..] } else { &[] };
-        let [usual, slow] =
-            self.trials.run([(&plan, &self.seeds), (slow_plan.as_ref().unwrap_or(&plan), slow_seeds)])?;
+        let values = changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect();
+        let candidate = Candidate { values, changed, blockers: blockers.keys().copied().collect() };
+        let Simulated { usual, slow } = self.results(candidate, &plan, slow_plan.as_ref())?;
         let mut both = usual.clone();
         both.add_problems(slow.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
         both.add_problems(self.fault_problems(&plan)?);
         both.problems.retain(|subject, _| subject.workload().is_none_or(|app| !blockers.contains_key(&app)));
         Ok(State { steps, blockers, plan, slow_plan, usual, slow, problems: both.problems })
+    }
+
+    /// Simulates a candidate on those of the search's seeds on which it has not run yet.
+    fn results(&self, candidate: Candidate, plan: &Scenario, slow: Option<&Scenario>) -> Result<Simulated, Failed> {
+        let mut known = self.simulated.borrow().get(&candidate).cloned().unwrap_or_default();
+        let seeds = &self.seeds[known.usual.came.seeds as usize..];
+        let [usual, slow] = self.trials.run([(plan, seeds), slow.map_or((plan, &[]), |slow| (slow, seeds))])?;
+        known.usual.add(usual);
+        known.slow.add(slow);
+        self.simulated.borrow_mut().insert(candidate, known.clone());
+        Ok(known)
     }
 
     /// Applies remedies until none is left to try, then removes those that do not help. If time runs out, returns the
@@ -167,6 +214,9 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
                 None => stuck.push(problem),
             }
         }
+        if self.fixes_peers {
+            added.extend(self.steps_for_peers(&survey, state));
+        }
         let mut is_changed = !added.is_empty();
         for problem in stuck {
             if self.is_new_and_lasting(problem) && kept.iter().any(|step| step.subject == problem.subject) {
@@ -201,6 +251,23 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
         let Some(base) = self.evaluate(kept, &blockers)? else { return Ok(None) };
         let why = "the usual fix makes the scenario invalid, or its pods do not fit on the nodes";
         self.admit(base, &added, &|_| true, why).map(Some)
+    }
+
+    /// The standard fixes for the workloads that are configured like one with a problem.
+    fn steps_for_peers(&mut self, survey: &Survey<'_>, state: &State) -> Vec<Step> {
+        let mut steps = Vec::new();
+        for Presumed { problem, observed_in } in peers::presumed(survey, &state.problems) {
+            let subject = problem.subject.clone();
+            let step = self.next_step(&subject, survey.remedy(subject.workload(), &problem.causes));
+            let is_blocker = subject.workload().is_some_and(|app| state.blockers.contains_key(&app));
+            let Some(step) = step.filter(|step| step.is_standard && !is_blocker) else { continue };
+            steps.push(step);
+            if let Entry::Vacant(original) = self.original.entry(subject.clone()) {
+                original.insert(problem);
+                self.peers.insert(subject, observed_in);
+            }
+        }
+        steps
     }
 
     /// The first part of a remedy that is allowed and has not been tried.

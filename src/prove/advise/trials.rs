@@ -12,7 +12,7 @@ use crate::prove::findings::{Problem, Subject, diagnose};
 use crate::prove::remedies::{Change, Survey};
 use crate::scenario::{self, Scenario};
 use crate::sim::outcome::Verdict;
-use crate::sim::{self, Outcome, Watch};
+use crate::sim::{self, Needs, Outcome, Watch};
 use crate::world::ids::AppId;
 use crate::world::spec::OnSigterm;
 
@@ -71,18 +71,28 @@ impl Tried {
     }
 }
 
+/// Every this many client groups make a simulation event take as long again, because each change to a node or an
+/// endpoint updates more of them. An estimate from the `clusters` benchmark.
+const GROUPS_PER_COST: u64 = 16;
+
 /// Builds and runs variants of one scenario.
 pub(super) struct Trials<'p, 'c, 'a, 'w> {
     plan: &'p Scenario,
     document: String,
     pub(super) crew: &'c Crew<'a, 'w>,
-    /// The most simulation events of any run so far. Unlike time, this is the same on every machine.
-    pub(super) events_per_run: Cell<u64>,
+    /// The most simulation events of any run so far.
+    events_per_run: Cell<u64>,
 }
 
 impl<'p, 'c, 'a, 'w> Trials<'p, 'c, 'a, 'w> {
     pub(super) fn new(plan: &'p Scenario, crew: &'c Crew<'a, 'w>) -> Trials<'p, 'c, 'a, 'w> {
         Trials { plan, document: scenario::document(plan), crew, events_per_run: Cell::new(1) }
+    }
+
+    /// The cost of the longest run so far, in simulation events of a small cluster. Unlike time, this is the same on
+    /// every machine.
+    pub(super) fn cost_per_run(&self) -> u64 {
+        self.events_per_run.get().saturating_mul(1 + self.plan.spec.groups.len() as u64 / GROUPS_PER_COST)
     }
 
     /// The scenario with these changes; `None` if it is invalid with them.
@@ -96,6 +106,15 @@ impl<'p, 'c, 'a, 'w> Trials<'p, 'c, 'a, 'w> {
 
     /// Runs each scenario on its seeds, all in parallel.
     pub(super) fn run<const N: usize>(&self, plans: [(&Scenario, &[u64]); N]) -> Result<[Tried; N], Failed> {
+        self.run_until(plans, &|| false)
+    }
+
+    /// Like [`Trials::run`], but starts no run once `is_over` is true.
+    pub(super) fn run_until<const N: usize>(
+        &self,
+        plans: [(&Scenario, &[u64]); N],
+        is_over: &(dyn Fn() -> bool + Sync),
+    ) -> Result<[Tried; N], Failed> {
         let stop = self.crew.stop();
         let surveys = plans.map(|(plan, _)| Survey::new(plan));
         let runs: Vec<(usize, u64)> = (0..N).flat_map(|at| plans[at].1.iter().map(move |seed| (at, *seed))).collect();
@@ -104,8 +123,11 @@ impl<'p, 'c, 'a, 'w> Trials<'p, 'c, 'a, 'w> {
             if stop.load(Ordering::Relaxed) {
                 return Err(Failed::Stopped);
             }
+            if is_over() {
+                return Ok((Tried::default(), 0));
+            }
             let watch = Watch { stop: Some(stop), ..Watch::default() };
-            let outcome = caught(seed, Vec::new, || sim::run(plans[at].0, seed, watch))?.outcome;
+            let outcome = caught(seed, Vec::new, || sim::run_for(Needs::Findings, plans[at].0, seed, watch))?.outcome;
             Ok((Tried::of(seed, &outcome, &surveys[at]), outcome.events))
         };
         let mut all = [(); N].map(|()| Tried::default());

@@ -15,13 +15,13 @@ use super::alike::Part;
 use super::batch::{Crew, Failed, Work, caught};
 use super::drawn::Drawn;
 use super::ranking::{self, Difference, NoWinner, Tie};
-use super::review::Review;
+use super::review::{Monitor, Review};
 use super::search::ENUMERATED_SEED;
 use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, MODEL_VERSION, Watch};
+use crate::sim::{self, MODEL_VERSION, Needs, Watch};
 use crate::strategy::Target;
 
 /// One of the upgrade plans that are compared.
@@ -163,8 +163,9 @@ pub fn compare_grid(
     for run in rows.iter().flat_map(|row| &row.runs) {
         digest.update(run.digest.as_bytes());
     }
+    let monitor = Monitor::new(Some(stop), crew.work().progress);
     Ok(Comparison {
-        caveats: caught(ENUMERATED_SEED, Vec::new, || review.caveats(plan, simulated, Some(stop)))?,
+        caveats: caught(ENUMERATED_SEED, Vec::new, || review.caveats(plan, simulated, monitor))?,
         existing_problems: sim::existing_problems(plan, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
@@ -247,7 +248,7 @@ fn simulate(variants: &[Variant], seeds: &[u64], crew: &mut Crew<'_, '_>) -> Res
             Some(run) => Ok(run.clone()),
             None => {
                 let watch = Watch { stop: Some(stop), ..Watch::default() };
-                caught(job.seed, Vec::new, || sim::run(&variants[job.variant].plan, job.seed, watch))
+                caught(job.seed, Vec::new, || sim::run_for(Needs::Totals, &variants[job.variant].plan, job.seed, watch))
                     .map(|run| Drawn::of(&run.outcome))
             }
         });

@@ -21,7 +21,7 @@ use crate::scenario::Scenario;
 use crate::scenario::assumed::{Assumed, Topic};
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::{Reason, Verdict};
-use crate::sim::{self, Finished, InternalError, Outcome, Watch};
+use crate::sim::{self, Finished, InternalError, Needs, Outcome, Watch};
 use crate::world::messages::fact::Fact;
 
 /// The topics whose assumed values may be to blame for a violation.
@@ -30,6 +30,10 @@ const INFRASTRUCTURE: [Topic; 3] = [Topic::LoadBalancer, Topic::NodeSize, Topic:
 const BENIGN_SEEDS: u64 = 3;
 /// A pod that stays unscheduled for longer than this lacks a node; a scheduler failover is shorter. An estimate.
 const PENDING_MAX: Span = Span::secs(30);
+/// The stage that tests benign infrastructure.
+const BENIGN_STAGE: &str = "testing the assumed infrastructure";
+/// The stage that tests worse values for each topic.
+const WORSE_STAGE: &str = "testing the assumptions";
 
 /// Runs one seed like [`sim::run`], and applies the scenario's gaps and assumptions to the verdict.
 ///
@@ -38,15 +42,30 @@ const PENDING_MAX: Span = Span::secs(30);
 /// # Errors
 /// As [`sim::run`].
 pub fn run(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, InternalError> {
+    run_with_progress(plan, seed, watch, &|_, _, _| {})
+}
+
+/// Like [`run`]. Before each run that tests an assumption, calls `stage` with the same arguments as
+/// [`Work::progress`](super::Work::progress).
+///
+/// # Errors
+/// As [`sim::run`].
+pub fn run_with_progress(
+    plan: &Scenario,
+    seed: u64,
+    watch: Watch<'_>,
+    stage: &dyn Fn(&str, u64, u64),
+) -> Result<Finished, InternalError> {
     let mut finished = sim::run(plan, seed, watch)?;
-    let review = Review::after(plan, &finished, watch.stop)?;
+    let monitor = Monitor { watch: Watch { trace: false, ..watch }, stage };
+    let review = Review::after(plan, &finished, monitor)?;
     let basis = review.basis(plan);
     if review.excuse.is_some() {
         finished = sim::run(&basis, seed, watch)?;
     }
     super::findings::add(&mut finished, &basis, plan, watch)?;
     let outcome = &mut finished.outcome;
-    outcome.caveats = review.caveats(&basis, outcome.verdict, watch.stop)?;
+    outcome.caveats = review.caveats(&basis, outcome.verdict, monitor)?;
     outcome.verdict = outcome.caveats.verdict(outcome.verdict);
     if outcome.verdict == Verdict::Undecided {
         let reason = |(law, message): (&str, String)| Reason { law: law.to_owned(), at_s: 0.0, message, cause: vec![] };
@@ -61,6 +80,19 @@ pub(super) fn with_worse(plan: &Scenario, topics: &[Topic]) -> Option<Scenario> 
         let worse = variants::worse(so_far.as_ref().unwrap_or(plan), *topic);
         worse.and_then(|variant| variant.plan.ok()).or(so_far)
     })
+}
+
+/// How the runs of a review report their progress and are stopped.
+#[derive(Clone, Copy)]
+pub(super) struct Monitor<'a> {
+    watch: Watch<'a>,
+    stage: &'a dyn Fn(&str, u64, u64),
+}
+
+impl<'a> Monitor<'a> {
+    pub(super) fn new(stop: Option<&'a AtomicBool>, stage: &'a dyn Fn(&str, u64, u64)) -> Monitor<'a> {
+        Monitor { watch: Watch { stop, ..Watch::default() }, stage }
+    }
 }
 
 /// Which of a scenario's assumptions have to be replaced before it is judged.
@@ -95,19 +127,20 @@ impl Review {
             true => attempt(plan, seed, Watch { stop, ..Watch::default() })?,
             false => None,
         };
-        first.map_or(Ok(Review::unchanged(seed)), |first| Review::after(plan, &first, stop))
+        first
+            .map_or(Ok(Review::unchanged(seed)), |first| Review::after(plan, &first, Monitor::new(stop, &|_, _, _| {})))
     }
 
     /// Reviews a scenario on the seed of a run that has finished.
-    fn after(plan: &Scenario, first: &Finished, stop: Option<&AtomicBool>) -> Result<Review, InternalError> {
-        let seed = first.outcome.seed;
+    fn after(plan: &Scenario, first: &Finished, monitor: Monitor<'_>) -> Result<Review, InternalError> {
+        let (seed, stop) = (first.outcome.seed, monitor.watch.stop);
         let suspects = if first.outcome.verdict == Verdict::Refuted { suspects(plan, first, stop)? } else { vec![] };
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
             let Some(variants::Variant { plan: Ok(benign), changed }) = variants::benign(plan, topics) else {
                 continue;
             };
-            if always_holds(&benign, seed, stop)? {
+            if always_holds(&benign, seed, monitor)? {
                 let trial = Trial { changed, outcome: Some(first.outcome.clone()) };
                 return Ok(Review { seed, excuse: Some(Excuse { topics: topics.to_vec(), trial }) });
             }
@@ -131,15 +164,18 @@ impl Review {
         &self,
         basis: &Scenario,
         simulated: Verdict,
-        stop: Option<&AtomicBool>,
+        monitor: Monitor<'_>,
     ) -> Result<Caveats, InternalError> {
         let mut assumptions = Vec::new();
-        for entries in basis.assumed.chunk_by(|one, next| one.topic == next.topic) {
+        let topics = basis.assumed.chunk_by(|one, next| one.topic == next.topic);
+        let total = topics.clone().count() as u64;
+        for (done, entries) in (0..).zip(topics) {
             let topic = entries[0].topic;
             if let Some(excuse) = self.excuse.as_ref().filter(|excuse| excuse.topics.contains(&topic)) {
                 assumptions.extend(entries.iter().map(|assumed| excuse.trial.assumption(basis, assumed, true)));
             } else if simulated == Verdict::Holds {
-                let trial = Trial::of_worse(basis, topic, self.seed, stop)?;
+                (monitor.stage)(WORSE_STAGE, done, total);
+                let trial = Trial::of_worse(basis, topic, self.seed, monitor.watch)?;
                 assumptions.extend(entries.iter().map(|assumed| trial.assumption(basis, assumed, false)));
             } else {
                 assumptions.extend(entries.iter().map(untested));
@@ -154,12 +190,12 @@ impl Review {
 }
 
 impl Trial {
-    fn of_worse(plan: &Scenario, topic: Topic, seed: u64, stop: Option<&AtomicBool>) -> Result<Trial, InternalError> {
+    fn of_worse(plan: &Scenario, topic: Topic, seed: u64, watch: Watch<'_>) -> Result<Trial, InternalError> {
         let Some(worse) = variants::worse(plan, topic) else {
             return Ok(Trial { changed: BTreeSet::new(), outcome: None });
         };
         let finished = match &worse.plan {
-            Ok(plan) => attempt(plan, seed, Watch { stop, ..Watch::default() })?,
+            Ok(plan) => attempt(plan, seed, watch)?,
             Err(_) => None,
         };
         Ok(Trial { changed: worse.changed, outcome: finished.map(|finished| finished.outcome) })
@@ -220,16 +256,17 @@ fn untested(assumed: &Assumed) -> Assumption {
 /// Runs a scenario that the user did not write, whose failure must not cost them the verdict. Returns `None` if it
 /// cannot be simulated, and an error only if it was stopped.
 fn attempt(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Option<Finished>, InternalError> {
-    match sim::run(plan, seed, watch) {
+    match sim::run_for(Needs::Totals, plan, seed, watch) {
         Ok(finished) => Ok(Some(finished)),
         Err(stopped @ InternalError::Stopped { .. }) => Err(stopped),
         Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => Ok(None),
     }
 }
 
-fn always_holds(plan: &Scenario, first_seed: u64, stop: Option<&AtomicBool>) -> Result<bool, InternalError> {
-    for seed in (0..BENIGN_SEEDS).map(|offset| first_seed.wrapping_add(offset)) {
-        let finished = attempt(plan, seed, Watch { stop, ..Watch::default() })?;
+fn always_holds(plan: &Scenario, first_seed: u64, monitor: Monitor<'_>) -> Result<bool, InternalError> {
+    for done in 0..BENIGN_SEEDS {
+        (monitor.stage)(BENIGN_STAGE, done, BENIGN_SEEDS);
+        let finished = attempt(plan, first_seed.wrapping_add(done), monitor.watch)?;
         if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
             return Ok(false);
         }

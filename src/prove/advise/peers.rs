@@ -1,0 +1,83 @@
+//! Extends a workload's problem to the workloads that are configured like it.
+//!
+//! Some problems need bad timing, such as the eviction of both replicas of a workload without a PodDisruptionBudget. A
+//! small cluster is simulated on enough seeds to show them for every workload. In a large cluster, each of the few seeds
+//! shows them for other workloads, so fixing only those would leave advice that fails on the next seed.
+
+use std::collections::BTreeMap;
+
+use crate::prove::findings::{Problem, Subject};
+use crate::prove::remedies::Survey;
+use crate::scenario::Severity;
+use crate::sim::evidence::WorkloadEvidence;
+use crate::sim::scene::likeness;
+use crate::world::ids::AppId;
+
+/// A problem that a workload is presumed to have.
+pub(super) struct Presumed {
+    /// It has no evidence.
+    pub(super) problem: Problem,
+    /// The workload in which the problem was observed.
+    pub(super) observed_in: AppId,
+}
+
+/// The problems of the workloads that have none among `observed`, but are configured like a workload that has one.
+pub(super) fn presumed(survey: &Survey<'_>, observed: &BTreeMap<Subject, Problem>) -> Vec<Presumed> {
+    let (plan, likeness) = (survey.plan, likeness(&survey.plan.spec));
+    let class = |app: AppId| (likeness[app], plan.layout.app(app).class);
+    // Blocked drains and missing pods depend on scheduling rules and capacity, which a class does not capture.
+    let is_transient = |problem: &&Problem| {
+        matches!(problem.severity, Severity::Outage | Severity::Errors) && problem.evidence.unavailable.is_none()
+    };
+    let mut examples = BTreeMap::new();
+    for problem in observed.values().filter(is_transient) {
+        if let Some(app) = problem.subject.workload() {
+            examples.entry(class(app)).or_insert((app, problem));
+        }
+    }
+    let presume = |app: AppId| {
+        let (subject, &(observed_in, example)) = (Subject::Workload(app), examples.get(&class(app))?);
+        let is_exposed = survey.has_clients(app) && !plan.accepts(app, example.severity);
+        (is_exposed && plan.role(app) == plan.role(observed_in) && !observed.contains_key(&subject)).then(|| Presumed {
+            problem: Problem { subject, evidence: WorkloadEvidence::default(), ..example.clone() },
+            observed_in,
+        })
+    };
+    plan.spec.apps.ids().filter_map(presume).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::prove::remedies::Cause;
+    use crate::scenario;
+
+    #[test]
+    fn only_workloads_with_the_same_configuration_share_a_problem() {
+        let apps = [
+            ("harmed", "replicas = 2", "app:larger"),
+            ("twin", "replicas = 2\ncpu = 300", "app:protected"),
+            ("larger", "replicas = 3", "app:twin"),
+            ("protected", "replicas = 2\npdb = { max_unavailable = 1 }", "app:twin"),
+            ("store", "replicas = 2\nrole = 'data-store'", "app:twin"),
+        ];
+        let mut text = "schema = 1\ncluster.version = { from = '1.33.4', to = '1.34.2' }\nstrategy.name = 'kubeadm'\n\
+                        [[node_pool]]\nname = 'workers'\ncount = 3\n"
+            .to_owned();
+        for (name, keys, caller) in apps {
+            text += &format!("[app.{name}]\n{keys}\ntraffic.users = {{ from = '{caller}', rps = 10 }}\n");
+        }
+        let plan = scenario::parse("peers", &text, &[], None).unwrap_or_else(|refused| panic!("{refused:#}"));
+        let harmed = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == "harmed").unwrap();
+        let peers = |severity| {
+            let (subject, evidence) = (Subject::Workload(harmed), WorkloadEvidence::default());
+            let problem =
+                Problem { subject, severity, causes: vec![Cause::NoPdb], accepted: false, evidence, reason: None };
+            let all = presumed(&Survey::new(&plan), &[(problem.subject.clone(), problem)].into());
+            let name = |peer: &Presumed| plan.spec.apps[peer.problem.subject.workload().unwrap()].name.clone();
+            all.iter().map(name).collect::<Vec<_>>()
+        };
+        assert_eq!(peers(Severity::Outage), ["twin"]);
+        assert!(peers(Severity::Blocks).is_empty());
+    }
+}
