@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
 use super::control::{ControlRuns, Injected, Sample, Trial, Worst};
@@ -24,7 +24,7 @@ use crate::sim::outcome::{LIMIT, Verdict};
 use crate::sim::{InternalError, Outcome};
 use crate::world::ids::AppId;
 
-/// The number of ordinary control runs, the most harmful ones, that take turns as the basis of a replay.
+/// How many of the most harmful control runs are repeated, in rotation, with the upgrade's unavoidable events.
 const REPLAY_BASES: usize = 3;
 
 /// Whether the scenario sets its own limit on the time at risk for this number of faults.
@@ -32,7 +32,7 @@ pub(super) fn limits_time_at_risk(plan: &Scenario, faults: u32) -> bool {
     explicit_limits(plan, faults).contains(laws::NO_EXPOSURE)
 }
 
-/// Classifies the runs of one scenario with one number of faults.
+/// Compares failing runs with control runs (same faults, no upgrade), for one scenario and one number of faults.
 pub(super) struct Classifier {
     controls: ControlRuns,
     objective: Objective,
@@ -40,6 +40,8 @@ pub(super) struct Classifier {
     explicit: BTreeSet<&'static str>,
     /// The workloads whose findings the scenario accepts, each with the accepted severity.
     accepted: BTreeSet<(AppId, Severity)>,
+    /// The workloads that have their own limit on the time at risk.
+    workload_limits: BTreeMap<AppId, Span>,
     /// Whether residual risks also refute the plan.
     strict: bool,
     /// Whether a provider runs the control plane and the input says nothing about it.
@@ -49,7 +51,7 @@ pub(super) struct Classifier {
 /// The result of classifying one run.
 #[derive(Debug, Default)]
 pub(super) struct Classified {
-    /// The harm of the ordinary control runs, if they were needed.
+    /// The harm that the same faults do without an upgrade, if control runs were needed.
     pub(super) ordinary: Option<Cost>,
     /// The run's flaws or, if it has none, its worst residual risk.
     pub(super) violations: Vec<Violation>,
@@ -59,14 +61,14 @@ pub(super) struct Classified {
 #[derive(Clone, Debug, PartialEq)]
 struct Excess {
     law: String,
-    /// `None` for the cluster as a whole.
+    /// The harmed workload, or `None` for the cluster as a whole.
     app: Option<AppId>,
     measure: Measure,
     observed: Span,
 }
 
 impl Excess {
-    /// The same figure in control runs.
+    /// The value of the same measure in the control runs.
     fn among(&self, controls: &Worst) -> Span {
         match (self.measure, self.app) {
             (Measure::TotalOutage, Some(app)) => controls.of(app).outage,
@@ -77,7 +79,7 @@ impl Excess {
     }
 }
 
-/// The run under test.
+/// The run being classified, with its injected faults.
 #[derive(Clone, Copy)]
 struct Run<'r> {
     outcome: &'r Outcome,
@@ -85,7 +87,7 @@ struct Run<'r> {
     stop: &'r AtomicBool,
 }
 
-/// What the control runs of one run showed.
+/// The worst harm in the control runs (same faults, no upgrade) of one run.
 struct Comparison {
     ordinary: Worst,
     /// The ordinary control runs together with the replays of `handovers`.
@@ -94,22 +96,30 @@ struct Comparison {
 }
 
 impl Classifier {
-    /// `plan` has the objective for this number of faults.
+    /// Creates a classifier. `plan` must already have the objective for this number of faults.
     pub(super) fn new(plan: &Scenario, faults: u32) -> Classifier {
         Classifier {
             controls: ControlRuns::new(plan),
             objective: plan.objective.clone(),
             explicit: explicit_limits(plan, faults),
             accepted: accepted_harm(plan),
+            workload_limits: plan.workload_limits().clone(),
             strict: plan.strict,
             assumed_control_plane: plan.spec.control_plane.managed && plan.layout.control_plane.hidden,
         }
     }
 
-    /// The same rules for a minimized scenario.
+    /// A classifier with the same rules for a minimized scenario.
     pub(super) fn for_smaller(&self, plan: &Scenario) -> Classifier {
         let (objective, explicit) = (self.objective.clone(), self.explicit.clone());
-        Classifier { controls: ControlRuns::new(plan), objective, explicit, accepted: accepted_harm(plan), ..*self }
+        Classifier {
+            controls: ControlRuns::new(plan),
+            objective,
+            explicit,
+            accepted: accepted_harm(plan),
+            workload_limits: plan.workload_limits().clone(),
+            ..*self
+        }
     }
 
     /// Removes the violations that do not refute the plan from `outcome`, and updates its verdict.
@@ -180,7 +190,8 @@ impl Classifier {
         laws::find(law).is_some() && !self.explicit.contains(law)
     }
 
-    /// Whether the only flaws are lost requests after faults inside a control plane whose every detail is assumed.
+    /// Whether the only flaws are requests at risk after faults in a managed control plane that the input does not
+    /// describe.
     fn is_providers(&self, faults: &[Injected<'_>], flaws: &[Excess]) -> bool {
         self.assumed_control_plane
             && !flaws.is_empty()
@@ -222,13 +233,16 @@ impl Classifier {
         let accepts = |severity| excess.app.is_none_or(|app| self.accepted.contains(&(app, severity)));
         let is_accepted =
             accepts(Severity::Outage) || excess.measure == Measure::TimeAtRisk && accepts(Severity::Errors);
-        // The cluster's time at risk includes that of accepted workloads.
-        if is_accepted && !self.accepted.is_empty() {
+        // Accepted harm is no excess. Neither is the cluster-wide time at risk then, because it includes accepted
+        // workloads.
+        if is_accepted && !self.accepted.is_empty() || excess.app.is_none() && !self.workload_limits.is_empty() {
             return false;
         }
         let control = excess.among(controls);
         let never_recovers = controls.cost.lasts && !control.is_zero();
-        let limit = self.objective.max_exposed.unwrap_or_default() + Span::nanos(with_tolerance(control.as_nanos()));
+        let own = excess.app.and_then(|app| self.workload_limits.get(&app).copied());
+        let limit =
+            own.or(self.objective.max_exposed).unwrap_or_default() + Span::nanos(with_tolerance(control.as_nanos()));
         !never_recovers && excess.observed > limit
     }
 
@@ -236,7 +250,7 @@ impl Classifier {
     fn compare(&self, run: Run<'_>, ordinary: &Sample) -> Result<Comparison, InternalError> {
         let harms = |controls: &Worst| {
             let all = self.excesses(run.outcome, controls);
-            // No control run explains what follows a loss of quorum.
+            // Harm that follows a loss of etcd quorum is never excused by a control run.
             let lost_quorum = all.iter().any(|excess| excess.law == laws::ETCD_QUORUM);
             all.into_iter().filter(move |excess| !lost_quorum && self.is_excusable(&excess.law))
         };

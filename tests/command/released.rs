@@ -1,4 +1,4 @@
-//! What users stored with an earlier release opens whole, and says where a newer model corrects it.
+//! Files saved by earlier releases still load, and the output says when a newer model version was used.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -7,7 +7,7 @@ fn released(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(name)
 }
 
-/// How a command ends in a folder, and all that it says.
+/// Runs the command in `home`. Returns the exit code, and stdout followed by stderr.
 fn ran(home: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rollproof"));
     let ran = command.args(arguments).current_dir(home).output().expect("it runs");
@@ -20,7 +20,7 @@ fn a_certificate_of_an_older_model_is_asked_anew() {
     let file = released("certificate.json");
     let (code, said) = ran(home.path(), &["verify", &file.to_string_lossy()]);
     assert!(code == Some(0) && said.contains("created with model version 1,"), "{said}");
-    // Another answer than that of today's model is told as such.
+    // A verdict that differs from the current model's is reported.
     let other = std::fs::read_to_string(&file).expect("it is there").replace("\"holds\"", "\"refuted\"");
     std::fs::write(home.path().join("other.json"), other).expect("there is room");
     let (code, said) = ran(home.path(), &["verify", "other.json"]);
@@ -36,6 +36,7 @@ fn certificates_of_each_later_release_are_asked_anew_and_hold() {
         ("pairs.json", 5, "three-workers holds"),
         ("dead-tool.json", 6, "kcp-surge holds"),
         ("book.json", 7, "book-ch18 holds"),
+        ("quorum.json", 10, "book-ch18 is refuted"),
     ] {
         let (code, said) = ran(home.path(), &["verify", &released(file).to_string_lossy()]);
         let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -104,4 +105,14 @@ fn a_lab_that_was_started_with_the_last_release_still_checks() {
     std::fs::copy(released("lab-budget/plan.toml"), home.path().join("plan.toml")).expect("the file is copied");
     let (code, output) = ran(home.path(), &["lab", "check", "."]);
     assert_eq!(code, Some(0), "{output}");
+}
+
+#[test]
+fn a_baseline_without_flaws_and_residual_risks_still_accepts_its_refuted_plan() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let baseline = released("quorum-baseline.json");
+    let command = "prove book-ch18 --kinds etcd-member-stop --laws etcd-quorum --bound 0.1 --baseline";
+    let arguments: Vec<&str> = command.split(' ').chain(baseline.to_str()).collect();
+    let (code, output) = ran(home.path(), &arguments);
+    assert!(code == Some(0) && output.contains("recorded with model version 10"), "{output}");
 }

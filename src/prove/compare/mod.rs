@@ -1,6 +1,7 @@
 //! Compares variants of a scenario on the same seeds, so that all of them see the same random events.
 
 mod differences;
+mod risk;
 mod row;
 
 use std::collections::BTreeSet;
@@ -9,6 +10,7 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 pub use self::differences::{DifferenceKind, SettingDifference};
+pub use self::risk::{RiskOptions, VariantRisk};
 use self::row::Runs;
 pub use self::row::{FinalState, Row, Spread};
 use super::alike::Part;
@@ -16,6 +18,7 @@ use super::batch::{Crew, Failed, Work, caught};
 use super::drawn::Drawn;
 use super::ranking::{self, Difference, NoWinner, Tie};
 use super::review::{Monitor, Review};
+use super::risk::FailureRate;
 use super::search::ENUMERATED_SEED;
 use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
@@ -27,9 +30,9 @@ use crate::strategy::Target;
 /// One of the upgrade plans that are compared.
 #[derive(Clone, Debug)]
 pub struct Variant {
-    /// Its name in reports.
+    /// The variant's name in reports.
     pub name: String,
-    /// Its scenario.
+    /// The variant's scenario.
     pub plan: Scenario,
 }
 
@@ -58,6 +61,9 @@ pub struct Comparison {
     pub factors: Vec<Factor>,
     /// The overrides that apply to all variants (`--set`).
     pub settings: Vec<String>,
+    /// The failure rate that the rows' risks assume. `None` unless the variants were ranked by their risk under one fault.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure_rate: Option<FailureRate>,
     /// The variants in the order of the ranking.
     pub rows: Vec<Row>,
     /// Each other variant against the first, on the same seeds.
@@ -95,18 +101,18 @@ impl Comparison {
 /// Two variants on the same seeds. Differences are the second's figures minus the first's.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Pair {
-    /// The name of the first.
+    /// The name of the first variant.
     pub first: String,
-    /// The name of the second.
+    /// The name of the second variant.
     pub second: String,
     /// The number of seeds that refute only the first, and only the second.
     pub only: (u64, u64),
-    /// The p-value of that split (exact McNemar test). It is Holm-corrected for all pairs of variants, because the same
-    /// runs decide which variant comes first.
+    /// The p-value of the difference in refuted seeds (exact McNemar test). It is Holm-corrected for all pairs of
+    /// variants, because the same runs decide which variant comes first.
     pub p: f64,
     /// Confidence interval of the median difference in time at risk, in seconds. Not corrected for multiple comparisons.
     pub exposed_s: Option<(f64, f64)>,
-    /// The same for the duration, over the seeds on which both variants completed.
+    /// Confidence interval of the median difference in duration, over the seeds on which both variants completed.
     pub seconds: Option<(f64, f64)>,
 }
 
@@ -138,6 +144,22 @@ pub fn compare_grid(
     confidence: f64,
     work: &mut Work<'_>,
 ) -> Result<Comparison, Failed> {
+    compare_risks(base, variants, grid, seeds, confidence, None, work)
+}
+
+/// Like [`compare_grid`]. With `risk`, it also proves each variant with one fault, and ranks by the chance of harm.
+///
+/// # Errors
+/// If a run could not finish.
+pub fn compare_risks(
+    base: &Scenario,
+    variants: &[Variant],
+    grid: &Grid,
+    seeds: u64,
+    confidence: f64,
+    risk: Option<&RiskOptions>,
+    work: &mut Work<'_>,
+) -> Result<Comparison, Failed> {
     let (review, variants) = &reviewed(variants, work.stop)?;
     let mut crew = Crew::new(work)?;
     let all_runs = simulate(variants, &Vec::from_iter(1..=seeds), &mut crew)?;
@@ -154,7 +176,12 @@ pub fn compare_grid(
     let inputs: Vec<Runs<'_>> = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect();
     let stop = crew.stop();
     let mut rows: Vec<Row> = crew.side_by_side(&inputs, |runs| runs.row(stop)).into_iter().collect::<Result<_, _>>()?;
-    let ranking = ranking::rank(&mut rows, confidence);
+    if let Some(options) = risk {
+        for (row, variant) in rows.iter_mut().zip(variants).filter(|(row, _)| row.always_holds()) {
+            row.risk = risk::measure(variant, options, crew.work())?;
+        }
+    }
+    let ranking = ranking::rank(&mut rows, confidence, risk.is_some());
     let (plan, simulated) = match rows.first().and_then(|row| Some((row, inputs.iter().find(|it| it.is_of(row))?))) {
         Some((row, it)) => (&it.variant.plan, if row.refuted == 0 { Verdict::Holds } else { Verdict::Refuted }),
         None => (base, Verdict::Undecided),
@@ -177,6 +204,7 @@ pub fn compare_grid(
         lead: ranking.lead,
         factors: grid.factors.clone(),
         settings: Vec::new(),
+        failure_rate: risk.map(|options| options.failure_rate),
         rows,
         pairs: ranking.pairs,
         ties: ranking.ties,
@@ -204,7 +232,8 @@ pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
 }
 
-/// The variants to simulate. If one needs benign infrastructure, all get it, so that they stay comparable.
+/// The variants to simulate. If assumed infrastructure alone makes one fail, it is replaced in all, so that they stay
+/// comparable.
 fn reviewed(variants: &[Variant], stop: &AtomicBool) -> Result<(Review, Vec<Variant>), Failed> {
     // The order in which the variants were given must not affect the result.
     let mut plans: Vec<&Scenario> = variants.iter().map(|variant| &variant.plan).collect();
@@ -221,7 +250,7 @@ fn reviewed(variants: &[Variant], stop: &AtomicBool) -> Result<(Review, Vec<Vari
     Ok((review, variants))
 }
 
-/// One run that is due.
+/// One variant and seed to simulate.
 struct Job {
     variant: usize,
     seed: u64,
