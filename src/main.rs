@@ -1,11 +1,9 @@
 //! Entry point of the `rollproof` binary. The implementation is in `cli`.
 
-mod cli;
-
 /// A proof clones and drops a whole cluster per fault, which costs a seventh of its time with the system allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    cli::main()
+    rollproof::cli::main()
 }

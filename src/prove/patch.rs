@@ -51,7 +51,7 @@ use super::batch::{Crew, Failed, Work, caught};
 use super::review::{self, Review};
 use super::search::ENUMERATED_SEED;
 #[cfg(feature = "cli")]
-use crate::base::Version;
+use crate::base::{ColdSort, Version};
 use crate::config::Setting;
 use crate::import::patch::{Draft, Outcome as Planned, Request, SCRIPT, draft, folder};
 use crate::import::{Files, Imported, Options, Unusable, import};
@@ -305,7 +305,7 @@ impl Trial {
         let mut failing: Vec<&Sample> = samples.iter().filter(|it| it.verdict != Verdict::Holds).collect();
         // A seed's failure may be due only to assumed infrastructure. In that case the next failing seed decides the
         // verdict.
-        failing.sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
+        failing.cold_sort_by_key(|sample| (sample.verdict != Verdict::Refuted, sample.seed));
         let outcome = loop {
             let Some(sample) = failing.first() else { break reviewed(ENUMERATED_SEED)? };
             let outcome = reviewed(sample.seed)?;
@@ -340,7 +340,7 @@ fn instruction(change: &Needed, strategy: &str) -> String {
     let value = change.value.trim_matches('"');
     let setting = |key: &str| {
         let mut entries: Vec<_> = CATALOG.iter().map(|it| it.entry).collect();
-        entries.sort_by_key(|entry| entry.name != strategy);
+        entries.cold_sort_by_key(|entry| entry.name != strategy);
         let about = |setting: &Setting| format!(" {}", setting.about);
         entries.iter().flat_map(|entry| entry.settings).find(|it| it.key == key).map(about).unwrap_or_default()
     };
@@ -359,6 +359,12 @@ fn instruction(change: &Needed, strategy: &str) -> String {
         }
         ["node_pool", pool, "count"] => format!("Node pool {pool}: scale it to {value} nodes before the upgrade."),
         ["cluster", "control_plane", "replicas"] => format!("Control plane: run {value} nodes before the upgrade."),
+        ["cluster", "control_plane", "load_balancer", "check"] => {
+            format!("API load balancer: use /{value} as the health check of the API servers.")
+        }
+        ["cluster", "control_plane", "load_balancer", "on_down"] => {
+            "API load balancer: close the open connections to an API server that is marked unhealthy.".to_owned()
+        }
         _ if change.field.is_empty() => format!("Set {} = {}, which {}.", change.path, change.value, change.about),
         _ => format!("Set {} = {} ({}), which {}.", change.path, change.value, change.field, change.about),
     }

@@ -10,7 +10,7 @@ use super::tally::FaultKeys;
 pub use super::violations::Measure;
 use super::violations::{Class, Example, Group, Key, Mark, Violations};
 use super::windows::{Sampled, Stratum, Windows};
-use crate::base::{Span, Time};
+use crate::base::{ColdSort, CollectMap, Span, Time};
 use crate::observe::laws;
 use crate::scenario::Scenario;
 use crate::statistics::binomial::clopper_pearson;
@@ -49,6 +49,9 @@ pub struct Risk {
     pub(crate) example: Example,
     #[serde(skip)]
     pub(crate) control_plane: bool,
+    /// Whether only random seeds show it with the fault kind of its worst run. A fix must then be tested with them too.
+    #[serde(skip)]
+    pub(crate) needs_sampling: bool,
 }
 
 /// A change to the scenario that addresses the cause of a flaw.
@@ -59,7 +62,7 @@ pub struct Fix {
     pub description: String,
     /// The change as `--set` arguments. Empty if it was not tested.
     pub set: Vec<String>,
-    /// Whether the change removed the flaw at every injection point of the fault kind of the worst run.
+    /// Whether the flaw disappears with the change, in a proof with the fault kind of the worst run.
     pub tested: bool,
 }
 
@@ -209,7 +212,14 @@ impl StoredRisk {
 }
 
 impl Risks {
-    pub(super) fn new(found: &Violations, windows: Option<&Windows>, map: RiskMap, confidence: f64) -> Risks {
+    /// `enumerated` is the part of `found` that the enumerated injection points show.
+    pub(super) fn new(
+        found: &Violations,
+        enumerated: &Violations,
+        windows: Option<&Windows>,
+        map: RiskMap,
+        confidence: f64,
+    ) -> Risks {
         let mut risks = Risks { map, ..Risks::default() };
         let measured = |key: &Key| {
             let windows = windows.filter(|_| key.faults == 1)?;
@@ -226,7 +236,8 @@ impl Risks {
                 window: measured(&group.key),
             };
             let list = if groups[0].key.class == Class::Flaw { &mut risks.flaws } else { &mut risks.residual_risks };
-            list.push(Risk::new(id, groups[0], groups.iter().map(trigger).collect()));
+            let needs_sampling = enumerated.group(&groups[0].key).is_none();
+            list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect()) });
         }
         let Some(windows) = windows else { return risks };
         for (stratum, sampled) in &windows.strata {
@@ -247,7 +258,7 @@ impl Risks {
 
     /// Adds the locations of the harmed workloads. `given` is the scenario as it was read.
     pub(super) fn locate(&mut self, given: &Scenario) {
-        let apps: BTreeMap<&String, _> = given.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect();
+        let apps: BTreeMap<&String, _> = given.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
         for risk in self.flaws.iter_mut().chain(&mut self.residual_risks) {
             risk.location = risk.worst.workload.as_ref().and_then(|name| given.location(*apps.get(name)?));
         }
@@ -304,7 +315,7 @@ impl Window {
 impl Risk {
     fn new(id: String, worst: &Group, mut by_fault: Vec<Trigger>) -> Risk {
         let length = |trigger: &Trigger| trigger.window.map_or(0.0, |window| window.window_s);
-        by_fault.sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
+        by_fault.cold_sort_by(|one, other| length(other).total_cmp(&length(one)).then(other.runs.cmp(&one.runs)));
         let (key, example) = (&worst.key, &worst.worst);
         let (title, explanation) = match key.class {
             Class::Flaw => (flaw_title(key, example), String::new()),
@@ -327,6 +338,7 @@ impl Risk {
             fix: None,
             example: example.clone(),
             control_plane: key.control_plane,
+            needs_sampling: false,
         }
     }
 }
@@ -361,8 +373,8 @@ pub(super) fn mechanisms(found: &Violations) -> Vec<(String, Vec<&Group>)> {
         by_id.entry(id(&group.key)).or_default().push(group);
     }
     let mut all: Vec<(String, Vec<&Group>)> = by_id.into_iter().collect();
-    all.iter_mut().for_each(|(_, groups)| groups.sort_by_key(|group| Reverse(group.worst.rank())));
-    all.sort_by_key(|(_, groups)| (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.rank())));
+    all.iter_mut().for_each(|(_, groups)| groups.cold_sort_by_key(|group| Reverse(group.worst.rank())));
+    all.cold_sort_by_key(|(_, groups)| (groups[0].key.class, groups[0].key.faults, Reverse(groups[0].worst.rank())));
     all
 }
 

@@ -208,7 +208,7 @@ fn a_search_without_time_reports_the_unchanged_scenario() {
 #[test]
 fn advice_for_a_large_cluster_also_fixes_the_workloads_that_few_seeds_spare() {
     let exposed = "replicas = 2\ncpu = 10\nmemory = 10\nreadiness = {}\npre_stop = \"10s\"";
-    let mut apps: String = (0..100).map(|index| server(&format!("a{index}"), exposed)).collect();
+    let mut apps: String = (0..130).map(|index| server(&format!("a{index}"), exposed)).collect();
     apps += &server("sound", SOUND);
     let plan = scenario::document(&cluster("kubeadm", &apps)).replace("count = 3", "count = 6");
     let plan = Scenario::from_toml(&plan).unwrap();
@@ -217,7 +217,7 @@ fn advice_for_a_large_cluster_also_fixes_the_workloads_that_few_seeds_spare() {
     let mut work = Work { jobs: 2, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     let advice = advise(&plan, &question, &mut work).unwrap();
     assert_eq!((advice.verdict, advice.after.seeds), (Verdict::Holds, 8), "{:#?}", advice.findings);
-    assert_eq!(advice.changes.iter().filter(|change| change.path.ends_with(".pdb")).count(), 100);
+    assert_eq!(advice.changes.iter().filter(|change| change.path.ends_with(".pdb")).count(), 130);
     assert!(advice.changes.iter().all(|change| change.of != "sound"));
     let presumed = advice.fixes.iter().find(|fix| fix.observed_in.is_some()).expect("one seed spares some workloads");
     assert!(presumed.finding.problem.starts_with("same risk as a") && presumed.finding.lost == 0, "{presumed:#?}");

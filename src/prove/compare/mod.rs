@@ -20,6 +20,7 @@ use super::ranking::{self, Difference, NoWinner, Tie};
 use super::review::{Monitor, Review};
 use super::risk::FailureRate;
 use super::search::ENUMERATED_SEED;
+use crate::base::ColdSort;
 use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::sim::caveats::Caveats;
@@ -64,6 +65,12 @@ pub struct Comparison {
     /// The failure rate that the rows' risks assume. `None` unless the variants were ranked by their risk under one fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure_rate: Option<FailureRate>,
+    /// The kinds of fault that those risks cover.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub fault_kinds: Vec<&'static str>,
+    /// The invariants that those risks cover. `None` for those of the objective.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fault_invariants: Option<Vec<&'static str>>,
     /// The variants in the order of the ranking.
     pub rows: Vec<Row>,
     /// Each other variant against the first, on the same seeds.
@@ -205,6 +212,8 @@ pub fn compare_risks(
         factors: grid.factors.clone(),
         settings: Vec::new(),
         failure_rate: risk.map(|options| options.failure_rate),
+        fault_invariants: risk.and_then(|options| options.proof.laws.clone()),
+        fault_kinds: risk.iter().flat_map(|options| &options.proof.kinds).map(|kind| kind.entry.name).collect(),
         rows,
         pairs: ranking.pairs,
         ties: ranking.ties,
@@ -237,7 +246,7 @@ pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'
 fn reviewed(variants: &[Variant], stop: &AtomicBool) -> Result<(Review, Vec<Variant>), Failed> {
     // The order in which the variants were given must not affect the result.
     let mut plans: Vec<&Scenario> = variants.iter().map(|variant| &variant.plan).collect();
-    plans.sort_by_key(|&plan| &plan.hash);
+    plans.cold_sort_by_key(|&plan| &plan.hash);
     let mut review = Review::unchanged(ENUMERATED_SEED);
     for plan in plans {
         review = caught(ENUMERATED_SEED, Vec::new, || Review::new(plan, ENUMERATED_SEED, Some(stop)))?;
