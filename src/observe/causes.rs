@@ -118,7 +118,7 @@ impl Story {
             Some((Some(pod), Loss::Refused | Loss::Reset | Loss::BlackHole | Loss::StreamDropped)) => {
                 story.learn(Thing::Pod(pod), trace);
             }
-            // If there are too few endpoints, the cause lies with the missing pods and not with this one.
+            // If there are too few endpoints, the cause lies with the missing pods and not with this pod.
             Some((_, _)) => {}
             None => story.learn(thing(fact), trace),
         }
@@ -227,7 +227,7 @@ pub fn leading_to(trace: &Trace, last: usize) -> Vec<usize> {
     }
     places.remove(&last);
     let mut chain: Vec<usize> = [last].into_iter().chain(places.into_iter().rev()).collect();
-    // Clients that lose API access at the same time do not cause each other, so keep only one.
+    // Clients that lose API access at the same time do not cause each other, so keep only one such event.
     chain.dedup_by(|earlier, later| {
         is_cut_off(trace, *earlier)
             && is_cut_off(trace, *later)
@@ -260,7 +260,7 @@ fn causes(trace: &Trace, last: usize) -> BTreeSet<usize> {
     }
     let story = Story::of(fact, trace);
     let places = told_by(story, trace, last);
-    // Nothing happened to the pod itself, so either the path to it failed or the workload's other pods are gone.
+    // Nothing happened to the pod itself, so either the path to the pod failed or the workload's other pods are gone.
     if places.is_empty() && of_users(fact).is_some() {
         let places = told_by(Story { path: story.path, ..Story::default() }, trace, last);
         return if places.is_empty() { missing(trace, last) } else { places };

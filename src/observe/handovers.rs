@@ -14,7 +14,7 @@ pub(crate) enum HandoverKind {
     ApiReconnection,
 }
 
-/// One completed handover.
+/// One completed leader failover or API reconnection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Handover {
     pub(crate) kind: HandoverKind,
@@ -22,10 +22,10 @@ pub(crate) struct Handover {
     pub(crate) to: Time,
 }
 
-/// The handovers of a run.
+/// The leader failovers and API reconnections of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Handovers {
-    /// Ordered by end time.
+    /// The completed failovers and reconnections, ordered by end time.
     pub(crate) completed: Vec<Handover>,
     leaderless_since: Option<Time>,
     /// API servers that have clients but may be unable to serve them, and since when.
@@ -53,7 +53,7 @@ impl Handovers {
                 self.stopped.push(master);
             }
             Fact::ServerReady { master } => self.stopped.retain(|other| *other != master),
-            // No other trace event starts or ends a handover.
+            // No other trace event starts or ends a leader failover or API reconnection.
             _ => {}
         }
     }

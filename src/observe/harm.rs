@@ -53,12 +53,13 @@ pub(crate) struct Downtime {
     /// The trace event with which the last pod stopped being Ready or began terminating.
     pub(crate) began: Heard,
     pub(crate) length: Span,
-    /// The trace events that completed each stage of the pod that ended the period. Empty if none did.
+    /// The trace events that completed each start-up stage of the pod that ended the downtime. Empty if no pod ended
+    /// it.
     pub(crate) recovery: Vec<(Stage, Heard)>,
 }
 
 impl Downtime {
-    /// Whether the pod that ended the period was running throughout, and had only been marked as not Ready.
+    /// Whether the pod that ended the downtime was running throughout, and had only been marked as not Ready.
     pub(crate) fn had_running_pod(&self) -> bool {
         let began_unready = matches!(self.began.fact, Fact::PodReady { .. });
         began_unready && matches!(self.recovery[..], [(Stage::Readiness, _)])
@@ -90,7 +91,7 @@ pub(crate) struct Harm {
     /// The first deletion that violated one of the workload's PodDisruptionBudgets.
     pub(crate) pdb_violation: Option<Heard>,
     longest_downtime: Option<Downtime>,
-    /// The current downtime. Its `recovery` lists the stages of all pods so far.
+    /// The current downtime. Its `recovery` lists the start-up stages of all pods so far.
     down: Option<Downtime>,
 }
 
@@ -179,7 +180,8 @@ impl Harms {
         let owner = pod.map(|pod| state.store.pods().app(pod));
         let symptom = match (loss, pod) {
             (Loss::NoEndpoint, _) => {
-                // If both have Ready pods, it is a proxy or a node that does not know of them.
+                // If the entry workload and the backend each have Ready pods, a proxy or a node does not know of those
+                // pods.
                 let down = [entry, clients.app].into_iter().find(|app| state.figures.apps[*app].healthy == 0);
                 return down.map_or((entry, Symptom::InTransit), |app| (app, Symptom::NoEndpoints));
             }

@@ -81,7 +81,7 @@ impl Unheard {
 }
 
 /// The longest period at risk, and its pod. A stale connection-tracking entry repeats a period when client ports are
-/// reused, so of nearly equal periods this is the first.
+/// reused, so of nearly equal periods the first is returned.
 pub(crate) fn longest_exposure(trace: &Trace) -> Option<(Option<PodId>, Stretch)> {
     let all = stretches(trace, |fact| match *fact {
         Fact::ExposureBegan { group, pod, loss } => Some(((group, pod, loss), true)),

@@ -17,7 +17,7 @@ use crate::world::ids::AppId;
 use crate::world::messages::fact::StepPhase;
 use crate::world::spec::Spec;
 
-/// Approximate number of injections that are run to the end as a cross-check, regardless of their class.
+/// Approximate number of injections that are run to the end as a cross-check, regardless of their equivalence class.
 const CHECKED: u64 = 64;
 /// If there are at most this many injections, all are run, which takes only seconds.
 const FEW: u64 = 40_000;
@@ -27,7 +27,7 @@ const FEW: u64 = 40_000;
 pub enum Reach {
     /// Run representatives of each equivalence class until the cluster recovers, and a random sample to the end.
     Classes,
-    /// Run every injection to the end of the upgrade.
+    /// Run every fault injection to the end of the upgrade.
     Every,
 }
 
@@ -101,7 +101,7 @@ pub(super) struct Moment<'a> {
 struct Sort {
     phase: Option<StepPhase>,
     group: Option<Group>,
-    /// Number of nodes in the group that the upgrade has not touched yet.
+    /// Number of nodes in the node group that the upgrade has not touched yet.
     ahead: u32,
     part: usize,
     /// Whether the point is next to an etcd leader change, a lease acquisition or an endpoint change, and whether it
@@ -223,8 +223,8 @@ fn is_of(target: Target, apps: &[AppId]) -> bool {
     }
 }
 
-/// Whether the `met`-th member of a class is simulated: the 1st, 4th, 16th and so on, because random timings still
-/// differ within a class.
+/// Whether the `met`-th member of an equivalence class of fault injections is simulated: the 1st, 4th, 16th and so on,
+/// because random timings still differ within a class.
 fn stands(met: u32) -> bool {
     met.is_power_of_two() && met.trailing_zeros().is_multiple_of(2)
 }

@@ -38,15 +38,15 @@ pub struct Accepted {
     pub unfinished: bool,
 }
 
-/// The keys that a baseline file has beside those of [`Baseline`], each by plan. Read both from the same text. Entries
-/// from earlier releases have none of them.
+/// The keys that a baseline file has beside those of [`Baseline`], each by plan. Parse this type and `Baseline` from
+/// the same text. Entries from earlier releases lack these keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct AcceptedRisks {
-    /// The accepted flaws that need an injected fault to appear.
+    /// The accepted flaws (avoidable harm from faults), by upgrade plan.
     pub flaws: BTreeMap<String, Vec<StoredRisk>>,
-    /// The accepted residual risks.
+    /// The accepted residual risks (unavoidable harm from faults), by upgrade plan.
     pub residual_risks: BTreeMap<String, Vec<StoredRisk>>,
 }
 
@@ -69,10 +69,10 @@ impl AcceptedRisks {
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct BaselineFile {
-    /// The accepted figures.
+    /// The accepted verdict and worst-case figures of each upgrade plan.
     #[serde(flatten)]
     pub baseline: Baseline,
-    /// The accepted flaws and residual risks.
+    /// The accepted flaws and residual risks (avoidable and unavoidable harm from faults).
     #[serde(flatten)]
     pub risks: AcceptedRisks,
 }
@@ -101,7 +101,8 @@ impl BaselineFile {
     }
 }
 
-/// Separates the proof options from the model version in `Accepted::asked`. Entries of model version 1 lack it.
+/// Separates the proof options from the model version in `Accepted::asked`. Entries of model version 1 lack this
+/// suffix.
 const MODEL: &str = ", model ";
 
 impl Default for Baseline {

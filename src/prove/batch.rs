@@ -59,11 +59,13 @@ pub trait Journal {
     /// # Errors
     /// Returns the reason if the result cannot be stored.
     fn keep(&mut self, batch: &str, tally: &Tally) -> Result<(), String>;
-    /// The flaws and residual risks of a completed batch. If they are unknown, a batch that may have any is repeated.
+    /// The flaws and residual risks (avoidable and unavoidable harm from faults) of a completed batch. If this returns
+    /// `None`, a batch that may have found such harm is run again.
     fn known_violations(&self, _batch: &str) -> Option<Violations> {
         None
     }
-    /// Stores the tally of a completed batch together with its flaws and residual risks.
+    /// Stores the tally of a completed batch together with its flaws and residual risks (avoidable and unavoidable harm
+    /// from faults).
     ///
     /// # Errors
     /// Returns the reason if the batch cannot be stored.

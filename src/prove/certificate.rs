@@ -48,25 +48,26 @@ pub struct Certificate {
     pub batches: Vec<(String, Tally)>,
 }
 
-/// The keys that a certificate file has beside those of [`Certificate`]. Read both from the same text. Files from
-/// earlier releases have none of them.
+/// The keys that a certificate file has beside those of [`Certificate`]. Parse this type and `Certificate` from the
+/// same text. Files from earlier releases lack these keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CertifiedRisks {
-    /// The residual risks that the proof found.
+    /// The residual risks (unavoidable harm from faults) that the proof found.
     pub residual_risks: Option<Vec<StoredRisk>>,
-    /// The violations of each batch that has any.
+    /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some.
     pub violations: Option<BTreeMap<String, Violations>>,
 }
 
 impl CertifiedRisks {
-    /// The risks of a proof.
+    /// Extracts the flaws and residual risks (avoidable and unavoidable harm from faults) that a proof found.
     pub fn of(proof: &Proof) -> CertifiedRisks {
         let residual_risks = Some(StoredRisk::all(&proof.risks.residual_risks));
         CertifiedRisks { residual_risks, violations: Some(proof.violations.clone()) }
     }
 
-    /// Describes how the residual risks differ from those of the repeated proof, if they do.
+    /// Describes how the recorded residual risks (unavoidable harm from faults) differ from those of the repeated
+    /// proof. `None` if they match.
     pub fn disagreement(&self, again: &Proof) -> Option<String> {
         let (stored, found) = (self.residual_risks.as_ref()?, StoredRisk::all(&again.risks.residual_risks));
         let differing = found.iter().chain(stored).find(|risk| !stored.contains(risk) || !found.contains(risk))?;
@@ -81,7 +82,7 @@ pub struct CertificateFile {
     /// The scenario, the options and the results of all batches.
     #[serde(flatten)]
     pub certificate: Certificate,
-    /// The residual risks.
+    /// The residual risks (unavoidable harm from faults) that the proof found.
     #[serde(flatten)]
     pub risks: CertifiedRisks,
 }
@@ -270,8 +271,8 @@ impl Certificate {
         Manner { reach, fail_fast: self.asked.fail_fast || self.seeks_its_refutation(), part: None }
     }
 
-    /// Whether an older model refuted the plan and then ran out of time. The current model may need more batches, so it
-    /// runs without that time limit until it refutes the plan too.
+    /// Whether an older model refuted the plan and then ran out of time. The current model may need more batches, so
+    /// the repeated proof runs without that time limit until it refutes the plan too.
     fn seeks_its_refutation(&self) -> bool {
         self.is_of_older_model() && self.over_after.is_some() && self.verdict == name(Verdict::Refuted)
     }
@@ -356,7 +357,8 @@ fn unsound(name: &str, tally: &Tally) -> Option<String> {
         .then(|| format!("batch {name} of the proof certificate records more results than its {} runs", tally.runs))
 }
 
-/// A journal that verifies a certificate: every n-th batch is run again and compared, and the others are trusted.
+/// A journal that verifies a certificate: every n-th batch is run again and compared, and the other batches are
+/// trusted.
 #[derive(Debug)]
 pub struct Verifier<'c> {
     certificate: &'c Certificate,
@@ -371,12 +373,13 @@ pub struct Verifier<'c> {
 }
 
 impl<'c> Verifier<'c> {
-    /// Creates a verifier that repeats every `every`-th batch. With 1, it repeats all.
+    /// Creates a verifier that repeats every `every`-th batch. With 1, it repeats all batches.
     pub fn new(certificate: &'c Certificate, every: usize) -> Verifier<'c> {
         Verifier { certificate, violations: None, every: every.max(1), again: 0, runs: 0, differing: Vec::new() }
     }
 
-    /// Also checks the violations of each batch. Without them, every batch that may have any is repeated.
+    /// Also checks each batch's recorded flaws and residual risks (avoidable and unavoidable harm from faults). Without
+    /// that record, every batch that may have found such harm is run again.
     pub fn with_risks(self, risks: &'c CertifiedRisks) -> Verifier<'c> {
         Verifier { violations: risks.violations.as_ref(), ..self }
     }

@@ -268,7 +268,7 @@ fn drain_refuses(survey: &Survey<'_>) -> Found {
 }
 
 fn no_controller(survey: &Survey<'_>) -> Found {
-    // If the drain refuses the pods, another rule reports them.
+    // If the drain refuses to evict the pods, another rule reports those pods.
     let is_evicted = typed_drain(&survey.plan.strategy.values).is_none_or(|drain| drain.force);
     let bare = survey.plan.spec.apps.entries().filter(|(_, app)| app.keeper == Keeper::Nobody && is_evicted);
     let message = |app: &AppSpec| {

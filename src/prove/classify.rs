@@ -1,4 +1,5 @@
-//! Decides whether the violations of a run with faults are ordinary, a residual risk or a flaw.
+//! Decides whether the violations of a run with faults are ordinary, a residual risk (unavoidable) or a flaw
+//! (avoidable).
 //!
 //! Harm is *ordinary* if a control run without an upgrade does as much. Beyond that, it is a *residual risk* if a
 //! control run with the unavoidable events of the run does as much, and otherwise a *flaw*. Each workload is compared
@@ -24,7 +25,8 @@ use crate::sim::outcome::{LIMIT, Verdict};
 use crate::sim::{InternalError, Outcome};
 use crate::world::ids::AppId;
 
-/// How many of the most harmful control runs are repeated, in rotation, with the upgrade's unavoidable events.
+/// How many of the most harmful control runs (same faults, no upgrade) are repeated, in rotation, with the upgrade's
+/// unavoidable events.
 const REPLAY_BASES: usize = 3;
 
 /// Whether the scenario sets its own limit on the time at risk for this number of faults.
@@ -36,13 +38,14 @@ pub(super) fn limits_time_at_risk(plan: &Scenario, faults: u32) -> bool {
 pub(super) struct Classifier {
     controls: ControlRuns,
     objective: Objective,
-    /// Invariants that `[objective.faults.N]` limits. No control run excuses their violation.
+    /// Invariants that `[objective.faults.N]` limits. Violating one counts even if the faults also do so without an
+    /// upgrade.
     explicit: BTreeSet<&'static str>,
     /// The workloads whose findings the scenario accepts, each with the accepted severity.
     accepted: BTreeSet<(AppId, Severity)>,
     /// The workloads that have their own limit on the time at risk.
     workload_limits: BTreeMap<AppId, Span>,
-    /// Whether residual risks also refute the plan.
+    /// Whether residual risks (unavoidable harm from faults) also refute the plan.
     strict: bool,
     /// Whether a provider runs the control plane and the input says nothing about it.
     assumed_control_plane: bool,
@@ -51,13 +54,13 @@ pub(super) struct Classifier {
 /// The result of classifying one run.
 #[derive(Debug, Default)]
 pub(super) struct Classified {
-    /// The harm that the same faults do without an upgrade, if control runs were needed.
+    /// The harm that the same faults do without an upgrade, if that had to be measured.
     pub(super) ordinary: Option<Cost>,
-    /// The run's flaws or, if it has none, its worst residual risk.
+    /// The run's flaws (avoidable harm from faults) or, if it has none, its worst residual risk (unavoidable harm).
     pub(super) violations: Vec<Violation>,
 }
 
-/// One way in which a run is worse than its control runs.
+/// One way in which a run is worse than the same faults without an upgrade.
 #[derive(Clone, Debug, PartialEq)]
 struct Excess {
     law: String,
@@ -68,7 +71,7 @@ struct Excess {
 }
 
 impl Excess {
-    /// The value of the same measure in the control runs.
+    /// The worst value of this excess's measure in the control runs (same faults, no upgrade).
     fn among(&self, controls: &Worst) -> Span {
         match (self.measure, self.app) {
             (Measure::TotalOutage, Some(app)) => controls.of(app).outage,
@@ -90,7 +93,8 @@ struct Run<'r> {
 /// The worst harm in the control runs (same faults, no upgrade) of one run.
 struct Comparison {
     ordinary: Worst,
-    /// The ordinary control runs together with the replays of `handovers`.
+    /// The worst harm without an upgrade, including the runs that replay the failovers and reconnections in
+    /// `handovers`.
     replayed: Worst,
     handovers: Vec<Handover>,
 }
@@ -176,7 +180,8 @@ impl Classifier {
         if self.is_excusable(laws::NO_EXPOSURE) {
             let limit = |allowed: Span| ordinary.ordinary().map(|most| allowed + Span::nanos(most));
             let limit = objective.max_exposed.and_then(limit);
-            // No objective key limits a single workload, so such a flaw is replayed against the fault-free limit.
+            // No objective key limits a single workload, so harm to one workload is replayed against the fault-free
+            // limit.
             if at_risk.is_none_or(|at_risk| limit.is_some_and(|limit| at_risk > limit)) {
                 objective.max_exposed = limit;
             }
@@ -190,7 +195,7 @@ impl Classifier {
         laws::find(law).is_some() && !self.explicit.contains(law)
     }
 
-    /// Whether the only flaws are requests at risk after faults in a managed control plane that the input does not
+    /// Whether the only excess harm is requests at risk after faults in a managed control plane that the input does not
     /// describe.
     fn is_providers(&self, faults: &[Injected<'_>], flaws: &[Excess]) -> bool {
         self.assumed_control_plane
@@ -199,7 +204,7 @@ impl Classifier {
             && flaws.iter().all(|flaw| flaw.law == laws::NO_EXPOSURE && self.is_excusable(&flaw.law))
     }
 
-    /// The ways in which `outcome` is worse than `controls`.
+    /// The ways in which `outcome` is worse than `controls`, the runs with the same faults but no upgrade.
     fn excesses(&self, outcome: &Outcome, controls: &Worst) -> Vec<Excess> {
         let mut all: Vec<Excess> = Vec::new();
         for law in outcome.reasons.iter().map(|reason| &reason.law).filter(|law| *law != LIMIT) {
@@ -233,8 +238,8 @@ impl Classifier {
         let accepts = |severity| excess.app.is_none_or(|app| self.accepted.contains(&(app, severity)));
         let is_accepted =
             accepts(Severity::Outage) || excess.measure == Measure::TimeAtRisk && accepts(Severity::Errors);
-        // Accepted harm is no excess. Neither is the cluster-wide time at risk then, because it includes accepted
-        // workloads.
+        // Harm that the scenario accepts does not count. If any is accepted, neither does the cluster-wide time at
+        // risk, because it includes the accepted workloads.
         if is_accepted && !self.accepted.is_empty() || excess.app.is_none() && !self.workload_limits.is_empty() {
             return false;
         }
@@ -246,11 +251,12 @@ impl Classifier {
         !never_recovers && excess.observed > limit
     }
 
-    /// Searches for control runs that do as much harm as a run that exceeds the ordinary ones.
+    /// Searches for more control runs (same faults, no upgrade) that do as much harm as `run`, which exceeds those in
+    /// `ordinary`.
     fn compare(&self, run: Run<'_>, ordinary: &Sample) -> Result<Comparison, InternalError> {
         let harms = |controls: &Worst| {
             let all = self.excesses(run.outcome, controls);
-            // Harm that follows a loss of etcd quorum is never excused by a control run.
+            // Harm that follows a loss of etcd quorum always counts, even if the faults do as much without an upgrade.
             let lost_quorum = all.iter().any(|excess| excess.law == laws::ETCD_QUORUM);
             all.into_iter().filter(move |excess| !lost_quorum && self.is_excusable(&excess.law))
         };
@@ -324,7 +330,8 @@ fn accepted_harm(plan: &Scenario) -> BTreeSet<(AppId, Severity)> {
     plan.accepted_findings().filter(|(_, severity)| matches!(severity, Severity::Outage | Severity::Errors)).collect()
 }
 
-/// The control runs to repeat with unavoidable events: those that harmed the workload most.
+/// The control runs (same faults, no upgrade) that harmed the workload most, to repeat with the upgrade's unavoidable
+/// leader failovers and API reconnections.
 fn replay_bases<'s>(sample: &'s Sample, excess: &Excess) -> Vec<&'s Trial> {
     let at_risk = Excess { measure: Measure::TimeAtRisk, ..excess.clone() };
     let is_harmless = at_risk.among(&sample.worst).is_zero();

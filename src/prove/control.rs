@@ -22,21 +22,25 @@ use crate::strategy::none::NONE;
 use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 
-/// The fewest control runs per Kubernetes version. Between this and the maximum, there is one for each target.
+/// The fewest control runs (same faults, no upgrade) per Kubernetes version. Between this and the maximum, there is one
+/// run for each fault target.
 const RUNS_MIN: usize = 6;
-/// The most control runs per Kubernetes version, not counting additional ones for specific workloads.
+/// The most control runs (same faults, no upgrade) per Kubernetes version, not counting additional runs for specific
+/// workloads.
 const RUNS_MAX: usize = 48;
-/// The number of a workload's nodes that get a control run of their own if the ordinary runs may have missed them.
+/// How many of a workload's nodes get their own control run (same faults, no upgrade) if the standard set of such runs
+/// may have missed those nodes.
 const HOSTS_MAX: u32 = 4;
-/// Time from the start of a control run to its first fault.
+/// Time from the start of a control run (same faults, no upgrade) to its first fault.
 const WARM_UP: Span = Span::mins(2);
-/// How much later each further control run injects its faults. Not a multiple of any component's period.
+/// How much later each further control run (same faults, no upgrade) injects its faults. Not a multiple of any
+/// component's period.
 const STAGGER: Span = Span::millis(7_300);
 
 /// A fault and the time at which the run under test injected it.
 pub(super) type Injected<'f> = (&'f FaultSpec, Time);
 
-/// The parameters of one control run.
+/// The parameters of one control run (same faults, no upgrade).
 #[derive(Clone, Debug)]
 pub(super) struct Trial {
     /// Index into [`ControlRuns::clusters`].
@@ -48,14 +52,14 @@ pub(super) struct Trial {
     targets: Vec<Target>,
 }
 
-/// The result of one control run.
+/// The result of one control run (same faults, no upgrade).
 #[derive(Clone, Debug)]
 pub(super) struct Measured {
     pub(super) trial: Trial,
     pub(super) harm: Worst,
 }
 
-/// The worst harm among some control runs.
+/// The worst harm among some control runs (same faults, no upgrade).
 #[derive(Clone, Debug, Default)]
 pub(super) struct Worst {
     /// The harm to the cluster as a whole.
@@ -78,7 +82,7 @@ impl Worst {
     }
 }
 
-/// A set of control runs.
+/// A set of control runs (same faults, no upgrade).
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sample {
     pub(super) runs: Vec<Arc<Measured>>,
@@ -92,20 +96,20 @@ impl Sample {
     }
 }
 
-/// Simulates and caches the control runs of one scenario.
+/// Simulates and caches the control runs (same faults, no upgrade) of one scenario.
 pub(super) struct ControlRuns {
     /// The cluster before the upgrade and, if the version changes, after it.
     clusters: Vec<IdleCluster>,
-    /// The ordinary control runs of single faults, by kind and class of target.
+    /// The standard control runs (same faults, no upgrade) of single faults, by fault kind and class of target.
     samples: Mutex<BTreeMap<String, Arc<Sample>>>,
-    /// Additional control runs of single faults, by kind and trial.
+    /// Additional control runs (same faults, no upgrade) of single faults, by fault kind and run parameters.
     additional: Mutex<BTreeMap<String, Option<Arc<Measured>>>>,
 }
 
 /// The cluster at one version, with no upgrade.
 struct IdleCluster {
     plan: Scenario,
-    /// The initial state for each seed from 1. Placing all pods costs more than a control run.
+    /// The initial state for each seed from 1. Placing all pods costs more than simulating the run itself.
     starts: [OnceLock<Result<Simulation, InternalError>>; RUNS_MIN],
 }
 
@@ -122,7 +126,8 @@ impl ControlRuns {
         &self.clusters[0].plan.spec
     }
 
-    /// The standard set of control runs for these faults. The intervals between the faults are preserved.
+    /// The standard set of control runs (same faults, no upgrade) for these faults. The intervals between the faults
+    /// are preserved.
     pub(super) fn ordinary(&self, faults: &[Injected<'_>], stop: &AtomicBool) -> Result<Arc<Sample>, InternalError> {
         let alike: Vec<Vec<Target>> =
             faults.iter().map(|(fault, _)| Aimed::alike(fault.kind, fault.target, self.spec())).collect();
@@ -148,12 +153,14 @@ impl ControlRuns {
         })
     }
 
-    /// The control run with the seed, and therefore the initial pod placement, and the targets of the run under test.
+    /// The control run (same faults, no upgrade) that has the same seed, and therefore initial pod placement, and the
+    /// same fault targets as the run under test.
     pub(super) fn paired(faults: &[Injected<'_>], seed: u64) -> Trial {
         Trial { cluster: 0, seed, stagger: 0, targets: faults.iter().map(|(fault, _)| fault.target).collect() }
     }
 
-    /// Control runs that aim the node faults at the nodes of one workload. Empty if the ordinary runs cover those.
+    /// Runs without an upgrade that aim the node faults at the nodes of one workload. Empty if the standard runs
+    /// already cover those nodes.
     pub(super) fn on_hosts_of(&self, app: AppId, faults: &[Injected<'_>]) -> Vec<Trial> {
         let is_node = |target: Target| matches!(target, Target::Machine { .. });
         let nodes: u32 = self.spec().pools.iter().map(|pool| pool.count).sum();
@@ -172,7 +179,8 @@ impl ControlRuns {
         (0..replicas.min(HOSTS_MAX)).map(trial).collect()
     }
 
-    /// Simulates a control run beyond the ordinary ones. `None` if the cluster cannot become healthy.
+    /// Simulates a control run (same faults, no upgrade) beyond the standard set. `None` if the cluster cannot become
+    /// healthy.
     pub(super) fn additional(
         &self,
         trial: Trial,
@@ -186,7 +194,8 @@ impl ControlRuns {
         cached(&self.additional, key, || Ok(self.run(trial, faults, None, stop)?.map(Arc::new)))
     }
 
-    /// Simulates one control run, with the unavoidable events of `replay`. `None` if the cluster cannot become healthy.
+    /// Simulates one control run (same faults, no upgrade), with the leader failovers and API reconnections of
+    /// `replay`. `None` if the cluster cannot become healthy.
     pub(super) fn run(
         &self,
         trial: Trial,
@@ -216,7 +225,7 @@ impl ControlRuns {
         if run.reach(&plan, |_| stop.load(Ordering::Relaxed))? == Some(true) {
             return Err(InternalError::Stopped { at: run.now() });
         }
-        // A leader or API server handover is temporary, so a replay of one never excuses permanent harm.
+        // A leader failover or API reconnection is temporary, so replaying one never excuses permanent harm.
         let lasts = run.is_exposed() && replay.is_none();
         let outcome = run.briefly().complete(&plan, Watch::default())?.outcome;
         let laws: BTreeSet<String> = outcome.reasons.into_iter().map(|reason| reason.law).collect();
@@ -233,7 +242,7 @@ impl IdleCluster {
         plan.strategy = Chosen::plain(&NONE);
         plan.rollouts.clear();
         plan.faults.clear();
-        // Drop the TOML table: every control run would clone it, and none is written to a file.
+        // Drop the TOML table: every run would clone it, and this scenario is never written to a file.
         plan.table.entries.clear();
         IdleCluster { plan, starts: Default::default() }
     }

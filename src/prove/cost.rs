@@ -11,21 +11,23 @@ use crate::base::Span;
 pub struct Cost {
     /// The longest time at risk, in nanoseconds.
     pub exposed: u64,
-    /// Whether some control run never recovered.
+    /// Whether some run with these faults but no upgrade never recovered.
     pub lasts: bool,
-    /// The invariants that some control run violated.
+    /// The invariants that these faults violated in some run without an upgrade.
     pub laws: BTreeSet<String>,
 }
 
 impl Cost {
-    /// The longest time at risk that the faults alone explain, in nanoseconds. `None` if a control run never recovered.
+    /// The longest time at risk that the faults alone explain, in nanoseconds. `None` if a run without an upgrade never
+    /// recovered.
     pub(super) fn ordinary(&self) -> Option<u64> {
         (!self.lasts).then_some(with_tolerance(self.exposed))
     }
 }
 
-/// The most harm that counts as equal to `control`, both in nanoseconds. A fault's timing alone moves the harm by up to
-/// one node lease renewal plus an estimated eighth. If the control runs were harmless, there is no tolerance.
+/// The most harm that counts as equal to `control`, the harm of the same faults without an upgrade. The argument and
+/// the result are in nanoseconds. A fault's timing alone moves the harm by up to one node lease renewal plus an
+/// estimated eighth. If `control` is zero, there is no tolerance.
 pub(super) const fn with_tolerance(control: u64) -> u64 {
     if control == 0 { 0 } else { control + LEASE_PERIOD.as_nanos() + control / 8 }
 }
@@ -37,9 +39,9 @@ const LEASE_PERIOD: Span = Span::secs(10);
 /// The time at risk that some kinds of fault cause, without and with the upgrade.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ordinary {
-    /// The longest time at risk in a control run, in nanoseconds.
+    /// The longest time at risk with these faults but no upgrade, in nanoseconds.
     pub exposed: u64,
-    /// Whether some control run never recovered.
+    /// Whether some run with these faults but no upgrade never recovered.
     pub lasts: bool,
     /// The longest time at risk during the upgrade, in nanoseconds.
     pub in_upgrade: u64,

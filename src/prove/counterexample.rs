@@ -124,7 +124,7 @@ pub(super) fn shrunk(
 /// The scenario's TOML table with these faults appended and its objective written out explicitly.
 pub fn with_faults(plan: &Scenario, faults: &[FaultKeys]) -> Table {
     let mut table = plan.table.clone();
-    // Drop the assumptions, so that a replay simulates exactly these values.
+    // Drop the list of assumed values, so that a replay simulates exactly these values.
     edit::remove(&mut table, &edit::keys(&[crate::scenario::assumed::ASSUMED]));
     edit::set(&mut table, "name", edit::text(&plan.name));
     edit::set(&mut table, "objective", objective(plan));

@@ -95,7 +95,8 @@ fn step(trace: &Trace, place: usize, depth: usize) -> Step {
     Step { depth, text, reference: reference(&record.fact) }
 }
 
-/// Explains the longest period at risk: which component that propagates pod status was down, why, and when both ended.
+/// Explains the longest period at risk: which component that propagates pod status was down, why, and when the outage
+/// and the risk ended.
 fn meanwhile(trace: &Trace, Unheard { exposure, absence }: Unheard) -> Vec<Step> {
     let text = format!(
         "the longest period at risk of dropping requests lasted {:.1} s; during that period:",

@@ -1,4 +1,5 @@
-//! Finds the cause of each flaw from the findings of its worst run, and tests the remedy for that cause.
+//! Finds the cause of each flaw (avoidable harm from a fault) from the findings of its worst run, and tests the remedy
+//! for that cause.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -19,18 +20,19 @@ use crate::observe::laws;
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, Watch};
 
-/// The most runs that are replayed to diagnose flaws.
+/// The most runs that are replayed to diagnose flaws (avoidable harm from faults).
 const REPLAYS_MAX: usize = 32;
-/// The most flaws for which a proof tests fixes. `advise --faults 1` covers all of them.
+/// The most flaws (avoidable harm from faults) for which a proof tests fixes. `advise --faults 1` covers all flaws.
 const FIXED_MAX: usize = 4;
-/// The most candidate fixes that a proof tests in all. Each takes about as long as one fault kind.
+/// The most candidate fixes that a proof tests in all. Each test takes about as long as injecting one fault kind.
 const CANDIDATES_MAX: usize = 6;
-/// The most remedies that are combined into the fix of one flaw.
+/// The most remedies that are combined into the fix of one flaw (avoidable harm from a fault).
 const STEPS_MAX: usize = 3;
 /// The number of random seeds that a quick proof samples in addition to its enumerated injection points.
 const QUICK_SEEDS: u64 = 8;
 
-/// Diagnoses the flaws. The result has one entry for each, which is `None` if its run was not replayed.
+/// Diagnoses the flaws (avoidable harm from faults). The result has one entry per flaw, which is `None` if the flaw's
+/// run was not replayed.
 pub(super) fn diagnose_all(
     plan: &Scenario,
     ask: &Ask,
@@ -55,7 +57,8 @@ pub(super) fn diagnose_all(
     Ok(all)
 }
 
-/// The problem that a flaw stands for, with the cause that lies in the plan rather than in the fault.
+/// The problem behind a flaw (avoidable harm from a fault), with the cause that lies in the plan rather than in the
+/// fault.
 fn problem_of(flaw: &Risk, problems: &[Problem], survey: &Survey<'_>) -> Option<Problem> {
     let example = &flaw.example;
     let is_named = |problem: &&Problem| match (&problem.subject, &example.workload) {
@@ -63,11 +66,11 @@ fn problem_of(flaw: &Risk, problems: &[Problem], survey: &Survey<'_>) -> Option<
         (Subject::Cluster(law), None) => *law == example.invariant,
         (Subject::Workload(_), None) | (Subject::Cluster(_), Some(_)) => false,
     };
-    // The findings blame the workload that dropped the requests, which may be a proxy in front of the harmed one.
+    // The findings blame the workload that dropped the requests, which may be a proxy in front of the harmed workload.
     let worst = || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.at_risk);
     let mut problem = problems.iter().find(is_named).or_else(worst)?.clone();
     let has = |causes: &[Cause]| problem.causes.iter().any(|cause| causes.contains(cause));
-    // A fault on a node that runs none of the workload's pods can make them unready only through their kubelets.
+    // A fault on a node that runs none of the workload's pods can make those pods unready only through their kubelets.
     let is_stranded = flaw.control_plane
         && problem.evidence.downtime.as_ref().is_some_and(Downtime::had_running_pod)
         && problem.subject.workload().is_some_and(|app| !survey.plan.layout.group_allows(&survey.plan.spec, app, None));
@@ -81,7 +84,8 @@ fn problem_of(flaw: &Risk, problems: &[Problem], survey: &Survey<'_>) -> Option<
         Measure::TimeAtRisk if has(&[Cause::ShortPreStop]) => Some(Cause::SlowEndpointUpdate),
         Measure::TimeAtRisk => None,
     };
-    // Drop causes that are only the injected fault itself (a failed pod and its restart), which control runs have too.
+    // Drop causes that are only the injected fault itself (a failed pod and its restart), which also occur without an
+    // upgrade.
     problem.causes.retain(|cause| !matches!(cause, Cause::NotEvicted | Cause::EarlyReadiness));
     if main.is_some() || problem.causes.is_empty() {
         problem.causes = vec![main.unwrap_or(Cause::SlowRecovery)];
@@ -89,7 +93,8 @@ fn problem_of(flaw: &Risk, problems: &[Problem], survey: &Survey<'_>) -> Option<
     Some(problem)
 }
 
-/// Adds the cause to each flaw of a proof and, if `work` is given, a tested fix to the worst ones.
+/// Adds the cause to each flaw (avoidable harm from a fault) of a proof and, if `work` is given, a tested fix to the
+/// worst flaws.
 pub(super) fn explain(
     plan: &Scenario,
     ask: &Ask,
@@ -114,12 +119,14 @@ pub(super) fn explain(
     Ok(())
 }
 
-/// Tests remedies for a flaw at all injection points of the fault kind in the flaw's worst run.
+/// Tests remedies for a flaw (avoidable harm from a fault) at all injection points of the fault kind in the flaw's
+/// worst run.
 struct Tester<'a, 'w> {
     plan: &'a Scenario,
     ask: &'a Ask,
     work: &'a Work<'w>,
-    /// The flaws that remain, by `--set` arguments, fault kind and [`Risk::needs_sampling`]. `None` if the scenario fails without faults.
+    /// The flaws (avoidable harm from faults) that remain, by `--set` arguments, fault kind and
+    /// [`Risk::needs_sampling`]. `None` if the scenario fails without faults.
     results: BTreeMap<(Vec<String>, &'static str, bool), Option<Vec<Risk>>>,
 }
 
@@ -160,7 +167,7 @@ impl Tester<'_, '_> {
                 self.results.insert(key.clone(), found);
             }
             let Some(Some(remaining)) = self.results.get(&key) else { break };
-            // A total outage that turns into a longer time at risk is still the same flaw.
+            // A total outage that turns into a longer time at risk is still the same problem.
             let is_same = |other: &Risk| {
                 (&other.example.invariant, &other.example.workload, other.control_plane)
                     == (&flaw.example.invariant, &flaw.example.workload, flaw.control_plane)
@@ -173,7 +180,7 @@ impl Tester<'_, '_> {
     }
 }
 
-/// The fault kind of a flaw's worst run.
+/// The fault kind in the worst run of a flaw (avoidable harm from a fault).
 pub(super) fn worst_kind(flaw: &Risk, ask: &Ask) -> Option<&'static FaultEntry> {
     let (_, name) = flaw.example.faults.first()?.iter().find(|(key, _)| key == "kind")?;
     ask.kinds.iter().copied().find(|kind| kind.entry.name == name.trim_matches('"'))
@@ -189,14 +196,15 @@ fn is_enumerated(proof: &Proof) -> bool {
     proof.stages.get(1).is_some_and(|stage| stage.complete)
 }
 
-/// Runs a proof inside a larger search, without progress reports, journal, vulnerable windows or counterexample.
+/// Runs a proof inside a larger search, without progress reports, journal or counterexample, and without measuring when
+/// the upgrade is vulnerable.
 pub(super) fn flaws_only(plan: &Scenario, ask: &Ask, outer: &Work<'_>) -> Result<Proof, Failed> {
     let Work { jobs, stop, over, .. } = *outer;
     let mut work = Work { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
     search::search(plan, ask, Manner::default(), Depth::Flaws, &mut work)
 }
 
-/// The problems behind the flaws of a proof.
+/// The problems behind the flaws (avoidable harm from faults) of a proof.
 pub(super) fn problems(plan: &Scenario, ask: &Ask, proof: &Proof, stop: &AtomicBool) -> Result<Vec<Problem>, Failed> {
     let all = caught(search::ENUMERATED_SEED, Vec::new, || diagnose_all(plan, ask, &proof.risks.flaws, Some(stop)))?;
     Ok(all.into_iter().flatten().collect())

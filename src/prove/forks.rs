@@ -113,7 +113,7 @@ pub(super) struct Fork {
     armed: u64,
     /// The injections that represent their equivalence classes.
     standing: Vec<Placed>,
-    /// The injections that were sampled to cross-check the shortcuts.
+    /// The injections that were sampled to cross-check early stopping and the skipping of equivalent injections.
     sample: Vec<Placed>,
 }
 

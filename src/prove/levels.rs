@@ -22,7 +22,7 @@ pub struct Level {
     pub summary: String,
     /// The number of runs.
     pub runs: u64,
-    /// Whether equivalence classes or thinning replaced the enumeration of all injection points.
+    /// Whether some injection points were skipped, as equivalent to others or because only every n-th was used.
     pub reduced: bool,
 }
 

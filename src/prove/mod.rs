@@ -2,7 +2,7 @@
 //!
 //! [`search::prove`] produces a [`report::Proof`]. It samples seeds without faults, enumerates single faults and pairs
 //! of faults, and samples faults at random times until a sequential test decides. The proof states its scope, and
-//! separates flaws from residual [risks](risk).
+//! separates flaws (avoidable harm) from residual [risks](risk) (unavoidable harm).
 //!
 //! No result depends on the number of threads, because batches have fixed sizes and are summed in order.
 

@@ -5,8 +5,8 @@ use super::outage::Term;
 use crate::observe::laws::Objective;
 use crate::scenario::{Scenario, of_any_plan};
 
-/// The objective for this number of faults: the scenario's own for that number or the next lower one, or else a
-/// default.
+/// The objective for this number of faults: the scenario's objective for that number or the next lower number, or else
+/// a default.
 ///
 /// By default, an upgrade with faults may lose requests and may stop, provided that it stops safely. Its time at risk
 /// and its other violations are compared with the same faults without an upgrade. The last parameter is unused.

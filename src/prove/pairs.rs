@@ -140,7 +140,7 @@ struct Ground<'a> {
 }
 
 impl Ground<'_> {
-    /// Runs all pairs that have this first fault.
+    /// Runs all fault pairs that have this first fault.
     fn from(&self, held: &Simulation, first: &First) -> Vec<Ran> {
         let Some(trigger) = trigger(&first.begun) else { return Vec::new() };
         let one = (self.aimed[first.aimed].when(trigger), first.begun.at);
@@ -179,7 +179,7 @@ impl Ground<'_> {
         Draws::new(self.seed, 1).at(0, pair, second as u64).below(CHECKED) == 0
     }
 
-    /// Adds the second fault to a copy of `run`, which already has the first, and simulates it.
+    /// Adds the second fault to a copy of `run`, which already has the first fault, and simulates the copy.
     fn both(&self, run: &Simulation, (one, at): &(FaultSpec, Time), second: usize, begun: &Begun) -> Ran {
         let Some(trigger) = trigger(begun) else { return Err(Failed::Stopped) };
         let other = self.aimed[second].when(trigger);

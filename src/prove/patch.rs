@@ -107,8 +107,8 @@ pub struct Verified {
     /// The result with only the patch applied.
     #[serde(flatten)]
     pub patch_only: Trial,
-    /// The result with the manual changes too. `None` if there are none, or if they do not apply to the patched
-    /// scenario.
+    /// The result with the manual changes too. `None` if there are no manual changes, or if they do not apply to the
+    /// patched scenario.
     pub with_manual: Option<Trial>,
 }
 
@@ -127,7 +127,7 @@ pub struct Trial {
     pub affected: Vec<String>,
     /// Why the verdict is not `holds`. The wording may change between releases.
     pub reason: Option<String>,
-    /// The gaps and assumptions that limit the verdict.
+    /// The unsimulated input and assumed values that limit the verdict.
     #[serde(skip)]
     pub caveats: Caveats,
     /// The problems that the run with `seed` shows.
@@ -251,7 +251,8 @@ impl Sample {
 }
 
 impl Trial {
-    /// Overrides the verdict of the advice, which came from an edited scenario, if the patched manifests give another.
+    /// Overrides the verdict of the advice, which came from an edited scenario, if the patched manifests give another
+    /// verdict.
     pub fn correct(&self, advice: &mut Advice) {
         // A search that ran out of time may have failed on a seed beyond those that it counted.
         let has_other_seeds = advice.out_of_time && advice.verdict == Verdict::Refuted;

@@ -6,10 +6,10 @@ pub(super) const SINGLE_FAULTS: &str = "injecting single faults";
 /// The stage that injects pairs of faults.
 pub(super) const FAULT_PAIRS: &str = "injecting fault pairs";
 
-/// The stage that measures vulnerable windows.
+/// The stage that measures vulnerable windows: the periods of the upgrade in which a fault causes a violation.
 pub(super) const WINDOWS: &str = "measuring vulnerable windows";
 
-/// The stage that tests fixes for flaws.
+/// The stage that tests fixes for flaws (avoidable harm from faults).
 pub(super) const FIXES: &str = "testing fixes";
 
 /// The prefix of the name of every stage that samples seeds.

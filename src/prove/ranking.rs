@@ -31,9 +31,9 @@ pub enum Figure {
     Length,
     /// Node-hours above the cluster's normal size.
     ExtraNodeHours,
-    /// The chance per upgrade that one fault triggers a flaw.
+    /// The chance per upgrade that one fault causes avoidable harm (a flaw).
     FlawChance,
-    /// The chance per upgrade that one fault triggers a residual risk.
+    /// The chance per upgrade that one fault causes unavoidable harm (a residual risk).
     ResidualChance,
 }
 
@@ -64,13 +64,14 @@ impl Difference {
     }
 }
 
-/// A variant that is not significantly worse than the first in the ranking.
+/// A variant that is not significantly worse than the top-ranked variant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Tie {
     /// The variant's name.
     pub name: String,
-    /// The criterion that ranks the variant behind the first, possibly by chance. `None` if all criteria are equal.
+    /// The criterion that ranks the variant behind the top-ranked variant, possibly by chance. `None` if all criteria
+    /// are equal.
     pub ranked_by: Option<Difference>,
     /// The figures that do differ significantly.
     pub differs: Vec<Difference>,
@@ -87,13 +88,13 @@ pub enum NoWinner {
     NotCompleted,
     /// No variant meets the objectives on every seed.
     ObjectivesNotMet,
-    /// The variant is not significantly better than every other.
+    /// The variant is not significantly better than every other variant.
     Tie,
     /// The risk under one fault was requested, but could not be measured for a variant that is safe without faults.
     RiskNotMeasured,
 }
 
-/// How the first row compares with the others.
+/// How the top-ranked variant compares with the other variants.
 #[derive(Default)]
 pub(super) struct Ranking {
     pub(super) pairs: Vec<Pair>,
@@ -106,7 +107,8 @@ pub(super) struct Ranking {
 enum Measure {
     /// Whether the run succeeded. Compared with the McNemar test.
     Success(fn(&Row, &Drawn) -> bool),
-    /// An amount in billionths, of which less is better. Compared by the median difference where both runs have one.
+    /// An amount in billionths, of which less is better. Compared by the median difference where both runs have a
+    /// value.
     Amount(fn(&Drawn) -> Option<u64>),
     /// Not a figure of a run, but a chance from the variant's proof. `None` if the proof found no such harm.
     Chance(fn(&VariantRisk) -> Option<Chance>),
@@ -159,14 +161,16 @@ impl Figure {
     }
 }
 
-/// Sorts variants without such harm first, and those whose risk was not measured last.
+/// A sort key by chance of harm: variants without the harm that `of` selects come first, and variants whose risk was
+/// not measured come last.
 fn chance_rank(row: &Row, of: fn(&VariantRisk) -> Option<Chance>) -> f64 {
     row.risk.as_ref().map_or(f64::INFINITY, |risk| of(risk).map_or(-1.0, |it| it.chance))
 }
 
 /// The range of `second - first`. A chance is `None` if the proof found no such harm.
 fn chance_range(first: Option<Chance>, second: Option<Chance>) -> [f64; 2] {
-    // If no sampled run hit a window, its interval starts at zero, but its estimate is a known lower limit.
+    // If no sampled fault caused the harm, the chance's interval starts at zero, but its estimate is a known lower
+    // limit.
     let range = |chance: Option<Chance>| match chance.map(|it| (it.chance, it.chance_interval)) {
         None => [0.0; 2],
         Some((at_least, [0.0, high])) => [at_least, high],
@@ -181,7 +185,7 @@ fn deciding(one: &Row, other: &Row) -> Option<Figure> {
     CRITERIA.into_iter().find(|figure| figure.order(one, other).is_ne())
 }
 
-/// Sorts the rows, best first, and compares the first with each of the others.
+/// Sorts the rows, best first, and compares the first row with each other row.
 pub(super) fn rank(rows: &mut [Row], confidence: f64, needs_risks: bool) -> Ranking {
     // Cost and names break exact ties, so that the order of the input does not matter.
     rows.cold_sort_by(|one, other| {
@@ -245,14 +249,15 @@ fn mark_pareto_front(rows: &mut [Row]) {
     }
 }
 
-/// The number of seeds on which `test` is true for the first only, and for the second only.
+/// The number of seeds on which `test` is true for the first variant only, and for the second variant only.
 fn discordant(first: &Row, second: &Row, test: fn(&Row, &Drawn) -> bool) -> (u64, u64) {
     let results = first.runs.iter().zip(&second.runs).map(|(one, other)| (test(first, one), test(second, other)));
     results
         .fold((0, 0), |counts, (one, other)| (counts.0 + u64::from(one && !other), counts.1 + u64::from(other && !one)))
 }
 
-/// McNemar p-values of all pairs of rows, Holm-corrected. Those of the first row against each other row come first.
+/// McNemar p-values of all pairs of rows, Holm-corrected. The p-values of the first row against each other row come
+/// first.
 fn p_values(rows: &[Row], test: fn(&Row, &Drawn) -> bool) -> Vec<f64> {
     let pairs = (0..rows.len()).flat_map(|one| (one + 1..rows.len()).map(move |other| (one, other)));
     let splits = pairs.map(|(one, other)| discordant(&rows[one], &rows[other], test));

@@ -30,7 +30,7 @@ use crate::world::ids::AppId;
 const LEVELS_MAX: u32 = 12;
 /// The highest expected number of faults per upgrade for which each number of faults is sampled separately.
 const EXPECTED_FAULTS_MAX: f64 = 1.0;
-/// The highest number of faults that is sampled. More have a probability below 1e-14.
+/// The highest number of faults that is sampled. Higher numbers have a probability below 1e-14.
 const FAULTS_MAX: u32 = 16;
 /// Higher numbers of faults are not sampled once their probability is below this share of the upper limit. That
 /// probability is added to the upper limit instead.
@@ -170,7 +170,7 @@ pub struct RareFound {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Estimator {
-    /// Each number of faults was sampled separately. [`RareFound::levels`] has one entry for each.
+    /// Each number of faults was sampled separately. [`RareFound::levels`] has one entry for each number.
     ByFaultCount,
     /// Multilevel splitting. [`RareFound::levels`] has one entry for each level.
     Splitting,

@@ -45,7 +45,7 @@ pub struct Proof {
     pub levels: Vec<Level>,
     /// If the plan is refuted without faults, the problems in a run that shows it, worst first.
     pub findings: Vec<crate::sim::findings::Finding>,
-    /// The flaws and residual risks.
+    /// The flaws and residual risks (avoidable and unavoidable harm from faults).
     #[serde(flatten)]
     pub risks: Risks,
     /// The time at risk that each fault kind causes without and with the upgrade.
@@ -53,9 +53,10 @@ pub struct Proof {
     /// Suggested next steps, one per line, such as changes that were tested on the refuting run. May be empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
-    /// Why the search is incomplete, one line each. Gaps and assumptions can also leave a proof undecided.
+    /// Why the search is incomplete, one line each. Unsimulated input and assumed values can also leave a proof
+    /// undecided.
     pub undecided: Vec<String>,
-    /// The gaps and assumptions that limit the result.
+    /// The unsimulated input and assumed values that limit the result.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -83,17 +84,19 @@ pub struct Proof {
     /// certificate.
     #[serde(skip)]
     pub over_after: Option<u64>,
-    /// The result of each batch, in order, for the proof certificate. The JSON has only the cross-check of the
-    /// shortcuts.
+    /// The result of each batch, in order, for the proof certificate. The JSON has only the cross-check of early
+    /// stopping and equivalence classes.
     #[serde(rename = "shortcuts", serialize_with = "super::shortcuts::written")]
     pub batches: Vec<(String, Tally)>,
-    /// The violations of each batch that has any, for a certificate.
+    /// The flaws and residual risks (avoidable and unavoidable harm from faults) of each batch that found some, for a
+    /// proof certificate.
     #[serde(skip)]
     pub(super) violations: BTreeMap<String, Violations>,
 }
 
 impl Proof {
-    /// Why the verdict is undecided: `limit`, `gap` or `assumption`, each with a description. Empty for other verdicts.
+    /// Why the verdict is undecided: `limit` (incomplete search), `gap` (unsimulated input) or `assumption` (assumed
+    /// value), each with a description. Empty for other verdicts.
     pub fn open_questions(&self) -> impl Iterator<Item = (&'static str, String)> {
         let limits = self.undecided.iter().map(|why| (LIMIT, why.clone()));
         limits.chain(self.caveats.blockers().filter(|_| self.verdict == Verdict::Undecided))
@@ -208,7 +211,7 @@ pub struct Stage {
     pub every: u64,
     /// The number of possible fault injections before any reduction.
     pub placements_before: Option<u64>,
-    /// The injections that were skipped as equivalent. `None` if every one was run to the end.
+    /// The injections that were skipped as equivalent. `None` if every injection was run to the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alike: Option<Alike>,
     /// For pairs of faults, the number of injections of the first fault that were run.
@@ -244,7 +247,8 @@ impl Stage {
         }
     }
 
-    /// The runs that measured vulnerable windows. They are a stage only if they are the first to refute the plan.
+    /// The stage for the runs that measured when the upgrade is vulnerable to a fault. Used only if those runs are the
+    /// first to refute the plan.
     pub(super) fn windows(tally: Tally, aimed: u64) -> Stage {
         Stage { rate: None, ..Stage::sampled(Sampled { faults: 1, tally, decision: None }, aimed, 0.5) }
     }

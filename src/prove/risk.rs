@@ -1,4 +1,5 @@
-//! The flaws and residual risks of a proof, grouped by mechanism, with their vulnerable windows and chances.
+//! The flaws and residual risks (avoidable and unavoidable harm from faults) of a proof, grouped by mechanism, each
+//! with its chance and the time for which the upgrade is vulnerable to it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -28,33 +29,36 @@ pub struct Risk {
     pub faults: u32,
     /// The mechanism in a few words.
     pub title: String,
-    /// For a flaw, the name of its cause, as in the findings of a run. `None` if it was not diagnosed.
+    /// For a flaw (avoidable harm from a fault), the name of its cause, as in the findings of a run. `None` if it was
+    /// not diagnosed.
     pub cause: Option<&'static str>,
     /// Why the upgrade adds harm.
     pub explanation: String,
     /// Where the harmed workload is defined, as `FILE:LINE`. `None` for harm to the whole cluster.
     pub location: Option<String>,
-    /// The vulnerable window of the fault kind that has the longest, in seconds. `None` if it was not measured.
+    /// The time in which a fault triggers this risk, in seconds and summed over its targets: the maximum over all fault
+    /// kinds. `None` if it was not measured.
     pub window_s: Option<f64>,
-    /// The chance per upgrade at the assumed failure rate, over all fault kinds.
+    /// The chance per upgrade that a fault triggers this risk, at the assumed failure rate, over all fault kinds.
     #[serde(flatten)]
     pub chance: Option<Chance>,
-    /// The fault kinds that trigger the risk, longest vulnerable window first.
+    /// The fault kinds that trigger the risk, starting with the kind to which the upgrade is vulnerable for longest.
     pub by_fault: Vec<Trigger>,
-    /// The run with the most extra harm.
+    /// The run in which the upgrade added the most harm to that of the faults alone.
     pub worst: WorstRun,
-    /// A change that removes a flaw.
+    /// A scenario change that removes the risk, if the risk is avoidable (a flaw).
     pub fix: Option<Fix>,
     #[serde(skip)]
     pub(crate) example: Example,
     #[serde(skip)]
     pub(crate) control_plane: bool,
-    /// Whether only random seeds show it with the fault kind of its worst run. A fix must then be tested with them too.
+    /// Whether the fault kind of the worst run triggers this risk only on random seeds, and at no enumerated injection
+    /// point. A fix must then be tested on random seeds too.
     #[serde(skip)]
     pub(crate) needs_sampling: bool,
 }
 
-/// A change to the scenario that addresses the cause of a flaw.
+/// A change to the scenario that addresses the cause of a flaw (avoidable harm from a fault).
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Fix {
@@ -62,7 +66,7 @@ pub struct Fix {
     pub description: String,
     /// The change as `--set` arguments. Empty if it was not tested.
     pub set: Vec<String>,
-    /// Whether the flaw disappears with the change, in a proof with the fault kind of the worst run.
+    /// Whether the change was shown to remove the avoidable harm, in a proof with the fault kind of the worst run.
     pub tested: bool,
 }
 
@@ -78,7 +82,7 @@ pub struct Chance {
     pub chance_interval: [f64; 2],
 }
 
-/// A fault kind that triggers a flaw or a residual risk.
+/// A fault kind that does more harm during the upgrade than without it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Trigger {
@@ -88,7 +92,7 @@ pub struct Trigger {
     pub control_plane: bool,
     /// The number of runs in the proof in which this fault kind triggered the risk.
     pub runs: u64,
-    /// The vulnerable window, if it was measured.
+    /// The time in which this fault kind triggers the risk, summed over its targets. `None` if it was not measured.
     #[serde(flatten)]
     pub window: Option<Window>,
 }
@@ -97,7 +101,7 @@ pub struct Trigger {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Window {
-    /// The estimated length of the vulnerable window, in seconds.
+    /// The estimated time in which a fault causes the violation, in seconds.
     pub window_s: f64,
     /// The confidence interval of the estimate, in seconds.
     pub window_interval_s: [f64; 2],
@@ -109,7 +113,7 @@ pub struct Window {
     pub hits: u64,
 }
 
-/// The run with the most extra harm.
+/// The run in which the upgrade added the most harm to that of the faults alone.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct WorstRun {
@@ -119,7 +123,7 @@ pub struct WorstRun {
     pub faults: Vec<String>,
     /// The violated invariant.
     pub invariant: String,
-    /// The figure on which the run is worse than its control runs.
+    /// The figure on which the run is worse than the same faults without an upgrade.
     pub measure: Measure,
     /// The harmed workload, if the harm is specific to one.
     pub workload: Option<String>,
@@ -127,8 +131,8 @@ pub struct WorstRun {
     pub harm_s: f64,
     /// The value of `measure` with the same faults and no upgrade, in seconds.
     pub control_s: Option<f64>,
-    /// The value of `measure` with the same faults and only the upgrade's unavoidable events. `None` if none overlapped
-    /// the harm.
+    /// The value of `measure` with the same faults and only the upgrade's unavoidable leader failovers and API
+    /// reconnections. `None` if no such event overlapped the harm.
     pub unavoidable_s: Option<f64>,
     /// The number of lost requests.
     pub lost: u64,
@@ -136,7 +140,7 @@ pub struct WorstRun {
     pub message: String,
 }
 
-/// The flaws and residual risks of a proof.
+/// The flaws and residual risks (avoidable and unavoidable harm from faults) of a proof.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Risks {
@@ -144,11 +148,12 @@ pub struct Risks {
     pub flaws: Vec<Risk>,
     /// Harm that no plan avoids. It refutes the plan only with `--strict`.
     pub residual_risks: Vec<Risk>,
-    /// The failure rate that the chances assume.
+    /// The component failure rate from which the chances of harm are computed.
     pub failure_rate: FailureRate,
-    /// The chance per upgrade that a single fault triggers any flaw. `None` if it was not measured.
+    /// The chance per upgrade that a single fault causes avoidable harm (a flaw). `None` if it was not measured.
     pub flaw_total: Option<Chance>,
-    /// The chance per upgrade that a single fault triggers any residual risk. `None` if it was not measured.
+    /// The chance per upgrade that a single fault causes unavoidable harm (a residual risk). `None` if it was not
+    /// measured.
     pub residual_total: Option<Chance>,
     #[serde(skip)]
     flaw_windows: Vec<Trigger>,
@@ -186,13 +191,14 @@ pub(crate) struct RiskMap {
     pub(crate) end: Time,
 }
 
-/// A flaw or residual risk as certificates and baselines store it. It does not depend on the failure rate.
+/// A flaw or residual risk (avoidable or unavoidable harm from faults) as certificates and baselines store it. The
+/// record does not depend on the failure rate.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StoredRisk {
     /// The id of the failure mechanism. See [`Risk::id`].
     pub id: String,
-    /// The vulnerable window, in seconds. See [`Risk::window_s`].
+    /// The time in which a fault triggers this risk, in seconds. See [`Risk::window_s`].
     pub window_s: Option<f64>,
     /// The harm in the worst run, in seconds. See [`WorstRun::harm_s`].
     pub harm_s: f64,
@@ -212,7 +218,8 @@ impl StoredRisk {
 }
 
 impl Risks {
-    /// `enumerated` is the part of `found` that the enumerated injection points show.
+    /// Builds the lists of avoidable and unavoidable harm from the violations in `found`. `enumerated` is the part of
+    /// `found` that the enumerated injection points show.
     pub(super) fn new(
         found: &Violations,
         enumerated: &Violations,
@@ -304,7 +311,7 @@ impl Window {
         }
     }
 
-    /// Replaces an estimate of zero with a window that is known to exist.
+    /// Replaces an estimated vulnerable time of zero with `known`, a duration for which a fault is known to cause harm.
     fn at_least(self, known: Span) -> Window {
         let window_s = if self.hits == 0 { known.as_secs_f64() } else { self.window_s };
         let [low, high] = self.window_interval_s;
@@ -366,7 +373,8 @@ pub(super) fn one_line(keys: &FaultKeys) -> String {
     keys.iter().map(|(key, value)| format!("{key} = {value}")).collect::<Vec<_>>().join(", ")
 }
 
-/// Groups the violations by failure mechanism id. Flaws come first, and the worst comes first within each list.
+/// Groups the violations by failure mechanism id. Mechanisms with avoidable harm come first. Within each mechanism, the
+/// most harmful group comes first.
 pub(super) fn mechanisms(found: &Violations) -> Vec<(String, Vec<&Group>)> {
     let mut by_id: BTreeMap<String, Vec<&Group>> = BTreeMap::new();
     for group in &found.groups {

@@ -123,7 +123,7 @@ fn counted(runs: Vec<Ran>, mut count: Count, least: u64, test: RateTest) -> Resu
 pub(super) struct Runner<'a> {
     /// The scenario, with the objective for the number of faults.
     pub(super) plan: &'a Scenario,
-    /// Compares failing runs with control runs. `None` for runs without faults.
+    /// Compares failing runs with control runs (same faults, no upgrade). `None` for runs without faults.
     pub(super) classifier: Option<&'a Classifier>,
     pub(super) stop: &'a AtomicBool,
 }

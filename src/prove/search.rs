@@ -40,12 +40,13 @@ pub const ENUMERATED_SEED: u64 = 1;
 /// About how many fault-free seeds `--fail-fast` runs before it injects single faults.
 const FIRST_SEEDS: u64 = 32;
 
-/// Measuring vulnerable windows may add one part in this many to the simulation events of a proof.
+/// Measuring when the upgrade is vulnerable to faults may add one part in this many to the simulation events of a
+/// proof.
 const WINDOWS_SHARE: u64 = 12;
 
 /// The version of the search procedure, which sets the order and length of runs. Certificate digests depend on it, but
-/// verdicts do not. Only the newest is used: certificates with another are from older models, whose proofs are redone
-/// from scratch.
+/// verdicts do not. Only the newest version is used: certificates with another version are from older models, whose
+/// proofs are redone from scratch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Course {
     /// All fault-free seeds come first, and every refuting run continues to its end.
@@ -62,16 +63,16 @@ impl Course {
     pub const NEWEST: Course = Course::Third;
 }
 
-/// How much analysis a search does beyond its verdict. Each level includes the previous ones.
+/// How much analysis a search does beyond its verdict. Each level includes the previous levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Depth {
-    /// Finds the flaws and residual risks.
+    /// Finds the flaws and residual risks (avoidable and unavoidable harm from faults).
     Flaws,
-    /// Also measures the vulnerable window of each flaw and residual risk.
+    /// Also measures for how long during the upgrade a fault can cause each kind of harm.
     Windows,
-    /// Also builds a counterexample and diagnoses the causes of the flaws.
+    /// Also builds a counterexample and diagnoses the causes of the flaws (avoidable harm from faults).
     Counterexample,
-    /// Also tests fixes for the flaws.
+    /// Also tests fixes for the flaws (avoidable harm from faults).
     Fixes,
 }
 
@@ -154,7 +155,8 @@ pub(super) fn prove_to(
     Ok(proof)
 }
 
-/// Completes the few runs of a review even if the time budget runs out, so that `verify` reaches the same verdict.
+/// Completes the few runs that test assumed values even if the time budget runs out, so that `verify` reaches the same
+/// verdict.
 fn despite_time_budget<T>(
     stop: &AtomicBool,
     over: &dyn Fn() -> bool,
@@ -308,7 +310,7 @@ impl Search<'_, '_, '_> {
         Ok(())
     }
 
-    /// The targets of each requested fault kind that has any.
+    /// The targets of each requested fault kind that has a target.
     fn targets(&self) -> Vec<Vec<Aimed>> {
         let kinds = self.ask.kinds.iter().map(|kind| Aimed::in_service(&[*kind], &self.plan.spec));
         kinds.filter(|aimed| !aimed.is_empty()).collect()
@@ -332,11 +334,11 @@ impl Search<'_, '_, '_> {
         sampling.go_on(&question, until, &mut self.crew)
     }
 
-    /// Measures the vulnerable windows of the violations that single faults have caused.
+    /// For each violation that single faults have caused, measures for how long during the upgrade a fault causes it.
     fn measure_windows(&mut self) -> Result<(), Failed> {
         let (Some((_, end)), Some((plan, classifier))) = (self.during, self.levels.first()) else { return Ok(()) };
         let was_refuted = self.refuted();
-        // A shard sees only some of the violations, so the merge measures the windows.
+        // A shard sees only some of the violations, so the vulnerable periods are measured when the shards are merged.
         if self.manner.part.is_some() || self.manner.fail_fast && was_refuted || self.stages[0].tally.refuted > 0 {
             return Ok(());
         }

@@ -63,8 +63,8 @@ pub(super) struct Shrink<'s> {
     mechanism: Option<String>,
     /// The first and last line of the original run's causal chain, without names and times.
     ends: Option<[String; 2]>,
-    /// Compares runs with control runs. `calm` is the fault-free objective, and `holds` is whether the original meets
-    /// it.
+    /// Compares runs with control runs (same faults, no upgrade). `calm` is the fault-free objective, and `holds` is
+    /// whether the original scenario meets that objective.
     classifier: Option<&'s Classifier>,
     calm: Value,
     holds: bool,
@@ -190,7 +190,8 @@ impl<'s> Shrink<'s> {
         Ok(self.outcome(&calm)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
     }
 
-    /// Whether the run still refutes the plan when it is compared with control runs of the smaller cluster.
+    /// Whether the run still refutes the plan when it is compared with the same faults in the smaller cluster without
+    /// an upgrade.
     fn is_beyond_ordinary(&self, table: &Table, outcome: &Outcome) -> Result<bool, Failed> {
         let (Some(classifier), Ok(plan)) = (self.classifier, self.plan(table)) else { return Ok(true) };
         let injected = |index: usize| {
@@ -241,7 +242,7 @@ impl<'s> Shrink<'s> {
         Ok(outcome.filter(|outcome| self.breaks(outcome) && self.loses_alike(outcome)))
     }
 
-    /// Whether every injected fault is necessary: without any one of them, the invariant holds.
+    /// Whether every injected fault is necessary: if any one fault is removed, the invariant holds.
     fn needs_its_faults(&mut self, table: &Table) -> Result<bool, Failed> {
         let faults = edit::below(table, &keys(&["fault"]));
         for fault in &faults[self.own.min(faults.len())..] {
@@ -385,7 +386,7 @@ impl<'s> Shrink<'s> {
         for app in edit::below(&self.table, &keys(&["app"])) {
             self.fewer(&[app, keys(&["replicas"])].concat())?;
         }
-        // A quorum violation depends on the number of etcd members, so keep it.
+        // A quorum violation depends on the number of etcd members, so keep that number.
         if self.law != laws::ETCD_QUORUM {
             self.fewer(&keys(&["cluster", "control_plane", "replicas"]))?;
         }

@@ -37,7 +37,7 @@ pub struct Singles {
     pub every: u64,
     /// The totals of the runs.
     pub tally: Tally,
-    /// The injections that were skipped as equivalent. `None` if every one was run to the end.
+    /// The injections that were skipped as equivalent. `None` if every injection was run to the end.
     pub alike: Option<Alike>,
     /// Whether the enumeration finished, rather than stopping at the time budget or through `--fail-fast`.
     pub complete: bool,
@@ -68,7 +68,7 @@ pub(super) fn singles(ground: &Ground<'_>, manner: Manner, crew: &mut Crew<'_, '
     })
 }
 
-/// Runs the batches of single faults in order, and returns whether all of them were run.
+/// Runs the batches of single faults in order, and returns whether all batches were run.
 fn enumerate(
     ground: &Ground<'_>,
     manner: Manner,

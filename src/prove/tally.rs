@@ -37,7 +37,7 @@ pub struct Tally {
     pub by_kind: BTreeMap<String, Counts>,
     /// The number of refuting runs, by the first invariant that they violated.
     pub by_law: BTreeMap<String, u64>,
-    /// The time at risk without and with the upgrade, for the fault kinds that needed control runs.
+    /// The time at risk without and with the upgrade, for the fault kinds that were also simulated without an upgrade.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub ordinary: BTreeMap<String, Ordinary>,
     /// The longest time at risk of dropping requests in any run, in nanoseconds.
@@ -46,8 +46,8 @@ pub struct Tally {
     pub lost_max: u64,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub margin_min: Option<i64>,
-    /// The clearest refuting run: by catalog order of the violated invariant, then by the most time at risk beyond its
-    /// control runs, then the earliest.
+    /// The clearest refuting run: by catalog order of the violated invariant, then by the most time at risk beyond that
+    /// of the same faults without an upgrade, then the earliest.
     pub first: Option<Witness>,
     /// Histograms of the runs' lost requests and durations.
     #[serde(default)]
@@ -98,7 +98,8 @@ impl Witness {
 }
 
 impl Tally {
-    /// Whether two tallies agree in everything but the wording of their witness, which may change between releases.
+    /// Whether two tallies agree in everything but the wording of their example of a refuting run, which may change
+    /// between releases.
     pub(super) fn has_same_results(&self, other: &Tally) -> bool {
         let without_message = |tally: &Tally| {
             let first = tally.first.clone().map(|witness| Witness { message: String::new(), ..witness });
@@ -107,7 +108,7 @@ impl Tally {
         without_message(self) == without_message(other)
     }
 
-    /// Whether any run can have had a flaw or a residual risk.
+    /// Whether any run may have done more harm than its faults do without an upgrade.
     pub(super) fn may_have_violations(&self) -> bool {
         !self.by_kind.is_empty() && (self.refuted > 0 || !self.ordinary.is_empty())
     }

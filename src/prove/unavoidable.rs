@@ -1,8 +1,8 @@
-//! Replays the unavoidable events of a control-plane upgrade in a control run.
+//! Replays the unavoidable events of a control-plane upgrade in a control run (same faults, no upgrade).
 //!
-//! There are two: a kube-controller-manager leader failover, and the reconnection of an API server's clients. A drain
-//! is never one. Each is replayed at the time and for the duration that it had in the run under test, but for no longer
-//! than a healthy control plane needs, so an API outage is not excused.
+//! There are two such events: a kube-controller-manager leader failover, and the reconnection of an API server's
+//! clients. A drain is never unavoidable. Each event is replayed at the time and for the duration that it had in the
+//! run under test, but for no longer than a healthy control plane needs, so an API outage is not excused.
 
 use crate::base::{Span, Time};
 use crate::observe::handovers::{Handover, HandoverKind};
@@ -13,25 +13,28 @@ use crate::world::ids::MasterId;
 use crate::world::messages::disturbance::{Disturbance, MasterProcess, Signal};
 use crate::world::spec::Spec;
 
-/// The offsets, in seconds, at which the events are tried. Heartbeats and restart back-offs have other phases in a
-/// control run, by up to a node lease renewal plus a node monitor period. Consecutive offsets are tried on different
-/// targets.
+/// The offsets, in seconds, at which leader failovers and API reconnections are replayed. Heartbeats and restart
+/// back-offs have other phases in a run without the upgrade, by up to a node lease renewal plus a node monitor period.
+/// Consecutive offsets are tried on different targets.
 const SHIFTS: [i64; 7] = [0, 0, -3, -6, -10, -15, 3];
-/// Added to a replayed leader failover, because the control run samples its own cache sync time. An estimate.
+/// Added to a replayed leader failover, because the replaying run (which has no upgrade) samples its own cache sync
+/// time. An estimate.
 const MARGIN: Span = Span::secs(2);
 /// Added to a reconnection: a kubelet repeats a failed pod status update only at its next sync. Source: kubernetes
 /// `pkg/kubelet/status/status_manager.go`, syncPeriod.
 const STATUS_RETRY: Span = Span::secs(10);
-/// How long after a handover its effects can last, such as a new leader's cache sync. An estimate.
+/// How long after a leader failover or API reconnection its effects can last, such as a new leader's cache sync. An
+/// estimate.
 const AFTERMATH: Span = Span::secs(10);
 
-/// The handovers that can have added to the harm of a fault that was injected at `injected`.
+/// The leader failovers and API reconnections that can have added to the harm of a fault that was injected at
+/// `injected`.
 pub(super) fn overlapping(impact: &Impact, injected: Time) -> Vec<Handover> {
     let overlaps = |handover: &&Handover| handover.to + AFTERMATH > injected && handover.from < impact.at_risk_until;
     impact.handovers.iter().filter(overlaps).copied().collect()
 }
 
-/// Leader failovers and API reconnections to replay in a control run, shifted in time.
+/// Leader failovers and API reconnections to replay in a control run (same faults, no upgrade), shifted in time.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Replay<'h> {
     handovers: &'h [Handover],
@@ -39,13 +42,14 @@ pub(super) struct Replay<'h> {
 }
 
 impl<'h> Replay<'h> {
-    /// The replays to try, the most likely first.
+    /// The time-shifted replays of these failovers and reconnections to try, starting with the likeliest to reproduce
+    /// the harm.
     pub(super) fn all(handovers: &'h [Handover]) -> impl Iterator<Item = Replay<'h>> {
         SHIFTS.into_iter().map(move |shift_s| Replay { handovers, shift_s })
     }
 
-    /// The changes that reproduce the handovers, on the clock of the run under test. `failing` is the control-plane node
-    /// that a fault hits, if any.
+    /// The changes that reproduce the leader failovers and API reconnections, on the clock of the run under test.
+    /// `failing` is the control-plane node that a fault hits, if any.
     pub(super) fn script(self, spec: &Spec, failing: Option<MasterId>) -> Vec<(Time, Scripted)> {
         let mut all: Vec<_> = self.delays(spec).into_iter().map(|(at, delay)| (at, Scripted::Disturb(delay))).collect();
         let Some(master) = failing else { return all };
@@ -78,7 +82,8 @@ impl<'h> Replay<'h> {
             on_every_replica(stop, &|master| Disturbance::StopProcess { master, process, signal: Signal::Kill });
             on_every_replica(restart, &|master| Disturbance::StartProcess { master, process });
         }
-        // Which clients use the affected API server is random, so the control run delays the writes of all of them.
+        // Which clients use the affected API server is random, so this run without an upgrade delays writes on every
+        // API server.
         let delay = |master, wait| Disturbance::Api(ApiDisturbance::Overload { master, wait });
         let stalls: Vec<_> = periods(HandoverKind::ApiReconnection).map(|handover| stall(handover, spec)).collect();
         for at in stalls.iter().flat_map(|(from, to)| [*from, *to]) {
@@ -92,8 +97,8 @@ impl<'h> Replay<'h> {
 
 /// When to stop and restart all controller managers, so that there is no leader for as long as in `handover`.
 ///
-/// A restarted candidate waits one lease duration. A running one needs that plus up to 2.2 retry periods, after a last
-/// renewal up to one retry period earlier. Source: client-go `tools/leaderelection/leaderelection.go`.
+/// A restarted candidate waits one lease duration. A running candidate needs that plus up to 2.2 retry periods, after a
+/// last renewal up to one retry period earlier. Source: client-go `tools/leaderelection/leaderelection.go`.
 fn failover(handover: &Handover, spec: &Spec) -> (Time, Time) {
     let controllers = &spec.control_plane.controllers;
     let lease_began = Time::ZERO + handover.to.since(Time::ZERO + controllers.lease_duration);

@@ -1,4 +1,5 @@
-//! The flaws and residual risks that a batch of runs found. All figures are integers, so they survive a file unchanged.
+//! The flaws and residual risks (avoidable and unavoidable harm from faults) that a batch of runs found. All figures
+//! are integers, so they survive a file unchanged.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,13 +14,13 @@ use crate::observe::laws;
 pub(crate) enum Class {
     /// Harm that a different upgrade plan could avoid.
     Flaw,
-    /// A leader failover or an API reconnection. A residual risk.
+    /// Harm from a leader failover or an API reconnection, which no upgrade plan avoids.
     Unavoidable,
-    /// A fault inside a managed control plane that the input does not describe. A residual risk.
+    /// A fault inside a managed control plane that the input does not describe. Counted as unavoidable harm.
     Provider,
 }
 
-/// The figure on which a run is worse than its control runs.
+/// The figure on which a run is worse than the same faults without an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -46,7 +47,8 @@ pub(crate) struct Example {
     pub(super) observed_ns: u64,
     /// The value of `measure` without an upgrade, if it was compared.
     pub(super) control_ns: Option<u64>,
-    /// The value of `measure` with only the upgrade's unavoidable events, if there were any.
+    /// The value of `measure` with only the upgrade's unavoidable leader failovers and API reconnections, if it had
+    /// any.
     pub(super) replayed_ns: Option<u64>,
     /// Whether a leader failover overlapped the harm.
     pub(super) failover: bool,
@@ -56,7 +58,7 @@ pub(crate) struct Example {
 }
 
 impl Example {
-    /// The harm beyond the control runs.
+    /// The harm beyond what the same faults do without an upgrade, in nanoseconds.
     pub(super) fn extra_ns(&self) -> u64 {
         self.observed_ns.saturating_sub(self.control_ns.unwrap_or(0))
     }
@@ -66,7 +68,7 @@ impl Example {
         (self.measure, self.extra_ns())
     }
 
-    /// Describes the harm and that of the control runs, as a clause.
+    /// Describes the harm with and without the upgrade, as a clause.
     pub(super) fn harm(&self) -> String {
         let subject = self.workload.as_ref().map_or_else(|| "the cluster".to_owned(), |app| format!("workload {app}"));
         let (observed, lost) = (seconds(self.observed_ns), self.lost);
@@ -103,9 +105,9 @@ pub(super) struct Key {
     pub(super) class: Class,
     /// The number of injected faults.
     pub(super) faults: u32,
-    /// For a flaw, the violated invariant and the measure.
+    /// For avoidable harm (a flaw), the violated invariant and the measure.
     pub(super) harm: Option<(String, Measure)>,
-    /// For a flaw, the harmed workload.
+    /// For avoidable harm (a flaw), the harmed workload.
     pub(super) workload: Option<String>,
     /// Whether a fault targeted the control plane.
     pub(super) control_plane: bool,
@@ -144,7 +146,7 @@ pub(super) struct Group {
     pub(super) runs: u64,
     /// The first and last injection time.
     pub(super) between_ns: [u64; 2],
-    /// The worst run, or the first of several equally bad ones.
+    /// The worst run, or the first of several equally bad runs.
     pub(super) worst: Example,
 }
 
@@ -154,16 +156,17 @@ pub(crate) struct Mark {
     pub(crate) kind: String,
     pub(crate) second: u64,
     pub(crate) is_flaw: bool,
-    /// The harm beyond the control runs. Zero for invariants that have no duration.
+    /// The harm beyond what the same fault does without an upgrade. Zero for invariants that have no duration.
     pub(crate) extra_ms: u64,
 }
 
-/// The flaws and residual risks in a batch of runs. A [`Journal`](super::Journal) stores it beside the batch's tally.
+/// The flaws and residual risks (avoidable and unavoidable harm from faults) in a batch of runs. A
+/// [`Journal`](super::Journal) stores it beside the batch's tally.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violations {
-    /// The number of runs with a flaw.
+    /// The number of runs with avoidable harm (a flaw).
     pub(super) flawed: u64,
-    /// The number of runs with a residual risk and no flaw.
+    /// The number of runs with only unavoidable harm (a residual risk).
     pub(super) residual: u64,
     /// The violations grouped by mechanism and fault kinds, sorted by key.
     pub(super) groups: Vec<Group>,

@@ -17,17 +17,19 @@ use crate::base::{Name, Span, Time};
 use crate::engine::Draws;
 use crate::fault::{Target, Trigger};
 
-/// The prefix of the names of the batches that measure vulnerable windows.
+/// The prefix of the names of the batches that measure when the upgrade is vulnerable to a fault.
 pub(super) const BATCHES: &str = "windows/";
 /// Runs in a batch.
 const BATCH: u64 = 256;
 /// The fewest runs for each fault kind and target class, whatever the budget.
 const RUNS_MIN: u64 = 24;
-/// The most flaws and residual risks whose window is searched for because no sampled run has hit it.
+/// The most violations whose vulnerable period is found by a direct search, because no randomly timed fault caused
+/// them.
 const SEARCHES_MAX: usize = 12;
-/// The distances from a known violation at which a search looks for the edge of its window, in milliseconds.
+/// The distances from a known violation at which a search looks for the edge of the period in which a fault causes it,
+/// in milliseconds.
 const STEPS_MS: [u64; 6] = [250, 1_000, 4_000, 16_000, 64_000, 256_000];
-/// Bisections of each edge, which locate it to an eighth of the last step.
+/// Bisections of each edge of a vulnerable period, which locate the edge to an eighth of the last step.
 const BISECTIONS: u32 = 3;
 
 /// A sampling stratum: one fault kind, on either control-plane nodes or all other targets.
@@ -57,13 +59,14 @@ pub(super) struct Windows {
     /// Faults were injected between time zero and this.
     pub(super) period: Span,
     pub(super) strata: BTreeMap<Stratum, Sampled>,
-    /// The length of one window on one target, for violations that no sampled run has hit.
+    /// For each violation that no randomly timed fault caused, the length of one period in which a fault on one target
+    /// causes it.
     pub(super) searched: BTreeMap<Key, Span>,
-    /// The totals of all runs that measured windows.
+    /// The totals of all runs that measured when the upgrade is vulnerable.
     pub(super) tally: Tally,
 }
 
-/// The inputs for measuring vulnerable windows.
+/// The inputs for measuring when the upgrade is vulnerable to a fault.
 pub(super) struct Question<'a> {
     pub(super) runner: Runner<'a>,
     /// Every fault kind on every target.
@@ -72,13 +75,13 @@ pub(super) struct Question<'a> {
     pub(super) found: &'a Violations,
     /// When the upgrade ends without faults, with one seed.
     pub(super) end: Time,
-    /// The number of runs to divide among the strata.
+    /// The number of runs to divide among the combinations of fault kind and target class.
     pub(super) budget: u64,
-    /// The most runs for each stratum.
+    /// The most runs for each combination of fault kind and target class.
     pub(super) runs_max: u64,
 }
 
-/// Measures as many windows as the time budget allows.
+/// Measures the periods in which a fault causes a violation, for as many violations as the time budget allows.
 pub(super) fn measure(asked: &Question<'_>, crew: &mut Crew<'_, '_>) -> Result<Windows, Failed> {
     // Other seeds take up to an estimated tenth longer. A fault after the end of the upgrade causes no violation.
     let mut windows = Windows { period: asked.end.since(Time::ZERO) * 11 / 10, ..Windows::default() };
@@ -123,7 +126,7 @@ fn fill(windows: &mut Windows, sum: &mut Sum, asked: &Question<'_>, crew: &mut C
         sum.add_tally(&batch.tally);
         let [first, last] = batch.violations.group(&group.key).map_or([group.worst.at_ns; 2], |found| found.between_ns);
         let length = last.max(group.worst.at_ns) - first.min(group.worst.at_ns);
-        // Injection times are whole milliseconds, so that is the shortest window.
+        // Injection times are whole milliseconds, so that is the shortest measurable vulnerable period.
         windows.searched.insert(group.key.clone(), Span::nanos(length).max(Span::millis(1)));
     }
     Ok(())

@@ -1,8 +1,8 @@
 //! Orders fault kinds for `--fail-fast`: the kinds that most often refute a plan are injected first, over the whole
 //! upgrade.
 //!
-//! Classes of injection points differ far less than kinds do (3% to 9% of their runs refute). They stay in time order,
-//! so that one fault-free run serves all of them.
+//! Classes of injection points differ far less than kinds do (3% to 9% of their runs refute). Injection points stay in
+//! time order, so that one fault-free run serves every point.
 
 use crate::fault::FaultEntry;
 use crate::fault::catalog::WORST;

@@ -1,4 +1,5 @@
-//! The lines under a verdict that state its scope: gaps, assumptions and problems that predate the upgrade.
+//! The lines under a verdict that state its scope: unsimulated input, assumed values and problems that predate the
+//! upgrade.
 
 use super::figures::counted;
 use super::page::Page;
@@ -8,10 +9,10 @@ use crate::sim::outcome::Verdict;
 
 /// The maximum number of pre-existing problems that are printed.
 const EXISTING_PROBLEMS_MAX: usize = 5;
-/// The maximum number of gap ids that are printed when the gaps do not affect the verdict.
+/// The maximum number of ids of unsimulated input (gaps) that are printed when that input does not affect the verdict.
 const GAP_IDS_MAX: usize = 5;
 
-/// The next step after a verdict that is undecided because of its caveats.
+/// The next step after a verdict that is undecided because of unsimulated input or assumed values.
 pub(super) fn next_step(caveats: &Caveats) -> Option<&'static str> {
     caveats.objection()?;
     Some(match caveats.open_gaps().next() {
@@ -27,7 +28,7 @@ pub(super) fn has_lines(caveats: &Caveats, existing_problems: &[String], verdict
     !existing_problems.is_empty() || !paragraphs(caveats, verdict).is_empty()
 }
 
-/// Prints the scope of a verdict.
+/// Prints the scope of a verdict: unsimulated input, assumed values and problems that predate the upgrade.
 pub(super) fn section(page: &mut Page, caveats: &Caveats, existing_problems: &[String], verdict: Verdict) {
     for note in notes(caveats, verdict) {
         page.paragraph("  ", &note);
@@ -59,7 +60,7 @@ pub(super) fn section(page: &mut Page, caveats: &Caveats, existing_problems: &[S
     }
 }
 
-/// Labelled paragraphs for a report that does its own layout.
+/// The unsimulated input and assumed values as labelled paragraphs, for a report that does its own layout.
 pub(super) fn paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
     let open = caveats.open_gaps().map(|gap| ("Gap", gap.warning()));
     let accepted = caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.summary()));
@@ -68,7 +69,8 @@ pub(super) fn paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static s
     open.chain(accepted).chain(assumed).chain(notes).collect()
 }
 
-/// One line each on the assumptions that do not flip the verdict, the coverage, and gaps that do not decide it.
+/// One line each on the assumed values that do not change the verdict, the number of workloads with clients, and the
+/// unsimulated input that does not decide the verdict.
 fn notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let mut notes = Vec::new();
     let quiet = caveats.assumptions.iter().filter(|assumption| assumption.consequence.is_none());

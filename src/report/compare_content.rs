@@ -15,7 +15,7 @@ const NONE: &str = "-";
 /// The cell text for a metric that a managed control plane hides.
 const NOT_OBSERVABLE: &str = "n/o";
 
-/// The most flaws that are listed for one variant.
+/// The most flaws (avoidable harm from faults) that are listed for one variant.
 const FLAWS_LISTED: usize = 4;
 
 /// The warning for a comparison whose verdict is undecided.
@@ -29,7 +29,7 @@ pub(super) enum Status {
     Safe,
     /// Is not refuted, but does not always hold or complete, or a scheduled fault did not fire.
     Inconclusive,
-    /// Violates an objective on some seed, or has a flaw under one fault.
+    /// Violates an objective on some seed, or suffers avoidable harm under one fault.
     Unsafe,
 }
 
@@ -142,7 +142,8 @@ pub(super) fn results(found: &Comparison) -> Table {
     )
 }
 
-/// The flaws and residual risks under one fault. It has no columns unless they were measured.
+/// The table of flaws and residual risks (avoidable and unavoidable harm from faults). It has no columns unless that
+/// harm was measured.
 pub(super) fn risks(found: &Comparison) -> Table {
     let rows = &found.rows;
     let odds = |chance: Option<Chance>| chance.map_or_else(|| "none".to_owned(), |it| risk_text::odds(it.chance));
@@ -204,7 +205,7 @@ pub(super) fn margins(found: &Comparison) -> Table {
     table("Safety margins", if is_hidden { note } else { "" }, columns)
 }
 
-/// The table that compares every other variant with the top-ranked one on the same seeds.
+/// The table that compares every other variant with the top-ranked variant on the same seeds.
 pub(super) fn paired(found: &Comparison) -> Table {
     let pairs = &found.pairs;
     let range = |interval: Option<(f64, f64)>| interval.map(|(low, high)| format!("{}..{}", signed(low), signed(high)));
@@ -231,7 +232,7 @@ pub(super) fn confidence(found: &Comparison) -> String {
 }
 
 impl Table {
-    /// The note and the definitions of the columns, which are called by `heading`.
+    /// The table's note and the definitions of its columns. `heading` gives the name to use for each column.
     pub(super) fn legend(&self, heading: fn(&Column) -> &'static str) -> String {
         let definitions = self.columns.iter().filter_map(|it| Some(format!("\"{}\" {}.", heading(it), it.meaning?)));
         definitions.chain([self.note.clone()]).collect::<Vec<_>>().join(" ").trim_end().to_owned()
@@ -277,7 +278,7 @@ pub(super) fn assumptions(found: &Comparison) -> Vec<(&'static str, String)> {
     settings.chain(kinds).chain(shared).chain(warned.into_iter().map(warning)).collect()
 }
 
-/// Lines that explain a variant's result. An indented line belongs to the one before it.
+/// Lines that explain a variant's result. An indented line belongs to the line before it.
 pub(super) fn details(row: &Row, seeds: u64) -> Vec<String> {
     let mut lines: Vec<String> = row.mechanism.iter().map(|line| timed(line)).collect();
     for (fault, missed) in &row.faults_missed {

@@ -10,9 +10,9 @@ use crate::prove::drawn::{Drawn, seconds};
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct ComparisonFormat {
-    /// Its name on the command line.
+    /// The format's name on the command line.
     pub name: &'static str,
-    /// The file that it is written to.
+    /// The file that the report is written to.
     pub file: &'static str,
     /// A one-line description.
     pub about: &'static str,

@@ -25,7 +25,7 @@ const BADGE_RADIUS: i32 = 12;
 pub(super) const TEXT_SIZE: i32 = 17;
 pub(super) const NOTE_SIZE: i32 = 15;
 const LINE_HEIGHT: i32 = 18;
-/// The most variants that are numbered and listed; the others are plain dots.
+/// The most variants that are numbered and listed; the other variants are plain dots.
 const LISTED_MAX: usize = 24;
 /// The most intervals on an axis.
 const TICKS_MAX: f64 = 6.0;

@@ -29,7 +29,7 @@ pub fn within(found: &Comparison, columns: usize, color: bool) -> String {
     ];
     let figures = tables.iter().map(|table| widths(table).iter().sum::<usize>()).max().unwrap_or_default();
     let mut names: Vec<String> = found.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect();
-    // Names are never truncated: if one does not fit beside the metrics, the tables refer to a numbered list.
+    // Names are never truncated: if a name does not fit beside the metrics, the tables refer to a numbered list.
     if names.iter().any(|name| GAP + safe::columns(name) + figures > columns) {
         names = (1..=names.len()).map(|rank| format!("#{rank}")).collect();
         ranking(&mut page, found, &names);

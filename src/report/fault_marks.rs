@@ -18,7 +18,7 @@ pub(super) const fn height(faults: &[FiredFault]) -> i32 {
     if faults.is_empty() { 0 } else { ROW }
 }
 
-/// Draws the first injection of each fault. A fault whose name would overlap the previous one gets only its line.
+/// Draws the first injection of each fault. A fault whose name would overlap the previous name gets only its line.
 pub(super) fn draw(canvas: &mut Canvas, axis: &Axis, panels: Place, faults: &[FiredFault]) {
     let mut marks: Vec<(i32, &str)> = faults.iter().map(|fault| (axis.x(fault.at_s), fault.fault.as_str())).collect();
     marks.cold_sort_by_key(|(x, _)| *x);

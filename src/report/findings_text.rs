@@ -3,7 +3,7 @@
 use super::page::{COLUMNS, Page, window};
 use crate::prove::checks::Finding;
 
-/// A finding, with the names of the other workloads that have the same one.
+/// A finding, with the names of the other workloads that have the same finding.
 pub struct Shared<'a> {
     finding: &'a Finding,
     others: Vec<&'a str>,

@@ -30,7 +30,7 @@ fn checked(edited: Option<String>, target: &str) -> String {
     edited.filter(|text| hash(text).is_some_and(|own| Some(own) == hash(target))).unwrap_or_else(|| target.to_owned())
 }
 
-/// `original` with the fewest edits that give it the keys and values of `target`. `None` if either is not TOML.
+/// `original` with the fewest edits that give it the keys and values of `target`. `None` if either text is not TOML.
 fn edited(original: &str, target: &str) -> Option<String> {
     let mut document: DocumentMut = original.trim_start_matches('\u{feff}').parse().ok()?;
     let target = target.parse::<DocumentMut>().ok()?.into_table().into_inline_table();
@@ -39,7 +39,7 @@ fn edited(original: &str, target: &str) -> Option<String> {
     Some(if original.contains("\r\n") { text.replace("\r\n", "\n").replace('\n', "\r\n") } else { text })
 }
 
-/// Returns whether it added or removed a key.
+/// Gives `table` the keys and values of `target`, and returns whether a key was added or removed.
 fn update_table(table: &mut dyn TableLike, target: &InlineTable) -> bool {
     let obsolete: Vec<String> =
         table.iter().map(|(key, _)| key.to_owned()).filter(|key| !target.contains_key(key)).collect();

@@ -24,7 +24,7 @@ const OPACITY: (f64, f64) = (8.0, 55.0);
 pub struct HeatMap(Canvas);
 
 impl HeatMap {
-    /// `None` unless exactly two factors have more than one value.
+    /// Draws the heat map. `None` unless the comparison varies exactly two settings (factors).
     pub fn of(found: &Comparison) -> Option<HeatMap> {
         let mut canvas = draw(found, TITLE)?;
         title(&mut canvas, &format!("{}: duration by combination", found.scenario.name));
@@ -56,7 +56,7 @@ impl HeatMap {
     }
 }
 
-/// The factors of the rows and of the columns, each with its index. The one with more values gets the rows.
+/// The factors of the rows and of the columns, each with its index. The factor with more values gets the rows.
 fn factors(found: &Comparison) -> Option<[(usize, &Factor); 2]> {
     let varied: Vec<(usize, &Factor)> =
         found.factors.iter().enumerate().filter(|(_, it)| it.values.len() > 1).collect();

@@ -26,7 +26,7 @@ pub(super) struct Lane {
     pub(super) phases: Vec<(Stretch, StepPhase)>,
     /// The parts of `lives` in which the node was Ready.
     pub(super) ready: Vec<(Stretch, Version)>,
-    /// The other parts: the instance was running, but its node had not registered or was not Ready.
+    /// The remaining parts of `lives`: the instance was running, but its node had not registered or was not Ready.
     pub(super) unready: Vec<Stretch>,
 }
 

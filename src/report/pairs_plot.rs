@@ -1,4 +1,4 @@
-//! The median difference of each variant from the first on the same seeds, with its confidence interval.
+//! The median difference of each variant from the top-ranked variant on the same seeds, with its confidence interval.
 
 pub use super::canvas::DrawError;
 use super::canvas::{Canvas, Side};

@@ -25,10 +25,10 @@ pub struct Delivery<'p> {
     /// The patch.
     #[serde(flatten)]
     pub patch: &'p Patch,
-    /// Its verdicts, if it was simulated.
+    /// The patch's verdicts, if it was simulated.
     #[serde(flatten)]
     pub verified: Option<&'p Verified>,
-    /// The ways to apply it, the preferred one first.
+    /// The ways to apply the patch, the preferred way first.
     pub apply: Vec<Procedure>,
 }
 

@@ -93,7 +93,8 @@ fn verdict(page: &mut Page, proof: &Proof) {
         Verdict::Undecided => (Tone::Doubt, "? UNDECIDED: "),
     };
     page.toned(tone, head, &format!("{}, {}", proof.scenario.name, proof.strategy));
-    // The summary is redundant for other verdicts: the lines per fault count and the flaws explain them.
+    // The summary is redundant for other verdicts: the lines per fault count and the list of avoidable harm explain
+    // those verdicts.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
         page.paragraph("  ", &proof.finding);
     }

@@ -12,7 +12,8 @@ const CHAIN_HEAD: usize = 3;
 /// The events of a long chain that are printed from its end.
 const CHAIN_TAIL: usize = 5;
 
-/// The reasons that the simulation found. Gaps and assumptions come last, and are shown under the verdict instead.
+/// The reasons that the simulation found. Reasons about unsimulated input and assumed values come last, and are shown
+/// under the verdict instead.
 pub(super) fn simulated(outcome: &Outcome) -> &[Reason] {
     &outcome.reasons[..outcome.reasons.partition_point(|reason| !reason.is_caveat())]
 }

@@ -1,4 +1,5 @@
-//! Plots fault kind against upgrade time, coloured by the harm that a fault adds to its control runs.
+//! Plots fault kind against upgrade time, coloured by the harm that a fault does beyond what it does without an
+//! upgrade.
 
 pub use super::canvas::DrawError;
 use super::canvas::{Canvas, Side, cut_to};

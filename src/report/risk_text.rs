@@ -1,4 +1,5 @@
-//! Text for a proof's verdict at each number of faults, its flaws and its residual risks.
+//! Text for a proof's verdict at each number of faults, and for its flaws and residual risks (avoidable and unavoidable
+//! harm from faults).
 
 use super::figures::{count, counted, length, listed};
 use super::page::{Page, Tone};
@@ -7,11 +8,11 @@ use crate::prove::levels::Level;
 use crate::prove::risk::{Chance, FailureRate, Fix, Measure, Risk, Trigger};
 use crate::sim::outcome::Verdict;
 
-/// The most flaws that are described in full. The others get one line each.
+/// The most flaws (avoidable harm from faults) that are described in full. The other flaws get one line each.
 const FLAWS_DESCRIBED: usize = 4;
-/// The most flaws, and the most residual risks, that are listed.
+/// The most entries in each of the lists of avoidable harm (flaws) and unavoidable harm (residual risks).
 const LISTED: usize = 12;
-/// The most fault kinds that are named for one flaw.
+/// The most fault kinds that are named for one flaw (avoidable harm from a fault).
 const KINDS_NAMED: usize = 4;
 /// Probabilities from this value up are printed as percentages, and lower ones as `1 in N`.
 const COMMON: f64 = 0.01;
@@ -46,7 +47,7 @@ pub(super) fn levels(page: &mut Page, proof: &Proof) {
     reduction(proof).iter().for_each(|note| page.paragraph("  ", note));
 }
 
-/// Says that equivalence classes replaced exhaustive enumeration, if they did.
+/// A note that says how many of the possible fault injections were simulated. `None` if no injection was skipped.
 pub(super) fn reduction(proof: &Proof) -> Option<String> {
     let first = proof.levels.iter().find(|level| level.reduced)?;
     let stage = proof.stages.iter().find(|stage| stage.faults == first.faults)?;
@@ -103,7 +104,7 @@ pub(super) fn residual_risks(page: &mut Page, proof: &Proof) {
     assumption(proof).iter().for_each(|text| page.paragraph("  ", text));
 }
 
-/// The labelled paragraphs that describe a flaw.
+/// The labelled paragraphs that describe a flaw (avoidable harm from a fault).
 pub(super) fn details(flaw: &Risk) -> Vec<(&'static str, String)> {
     let kinds: Vec<&str> = flaw.by_fault.iter().take(KINDS_NAMED).map(|trigger| trigger.kind.as_str()).collect();
     let more = flaw.by_fault.len().checked_sub(KINDS_NAMED + 1).map(|more| format!("{} more", more + 1));
@@ -123,7 +124,7 @@ fn fix(fix: &Fix) -> String {
     format!("{} ({})", fix.description, if fix.tested { "tested" } else { "not confirmed" })
 }
 
-/// The harm of the worst run, and of its control runs.
+/// Describes the harm in the risk's worst run, and the harm of the same faults without an upgrade.
 pub(super) fn impact(risk: &Risk) -> String {
     let worst = &risk.worst;
     let subject = worst.workload.as_deref().unwrap_or("the cluster");
@@ -143,7 +144,7 @@ pub(super) fn impact(risk: &Risk) -> String {
     }
 }
 
-/// The vulnerable window and the chance per upgrade, if they were measured.
+/// Describes for how long the upgrade is vulnerable to this risk, and the chance per upgrade, if those were measured.
 pub(super) fn exposure(risk: &Risk) -> Option<String> {
     let Trigger { kind, window, .. } = risk.by_fault.first()?;
     let window = window.as_ref()?;
@@ -187,7 +188,8 @@ pub(super) fn rate(rate: FailureRate) -> String {
     }
 }
 
-/// Explains the windows and chances, if there are any.
+/// A note that defines the reported vulnerable times and gives the failure rate behind the chances. `None` if no chance
+/// was measured.
 pub(super) fn assumption(proof: &Proof) -> Option<String> {
     proof.risks.flaw_total.or(proof.risks.residual_total)?;
     Some(format!(

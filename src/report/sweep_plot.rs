@@ -25,7 +25,7 @@ struct Line<'a> {
     name: String,
     sweep: &'a Sweep,
     ink: Ink,
-    /// Its index and the number of series. Overlapping series are drawn as alternating dashes.
+    /// This series' index and the number of series. Overlapping series are drawn as alternating dashes.
     turn: (i32, i32),
 }
 
@@ -33,7 +33,7 @@ struct Line<'a> {
 pub struct Pictures(Canvas);
 
 impl Pictures {
-    /// The distributions of a proof's random runs, by number of faults. `None` if it has none.
+    /// The distributions of a proof's random runs, by number of faults. `None` if the proof has no random runs.
     pub fn of_proof(proof: &Proof) -> Option<Pictures> {
         let sampled = proof.stages.iter().filter(|stage| stage.method == Method::Sampled);
         let name = |stage: &Stage| match stage.faults {

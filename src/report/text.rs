@@ -22,7 +22,7 @@ pub struct Style {
     pub command: Vec<String>,
 }
 
-/// The number of nodes or groups in the text timeline. Unfinished ones are shown up to twice this number.
+/// The number of nodes or groups in the text timeline. Unfinished nodes or groups are shown up to twice this number.
 const UNITS: usize = 12;
 /// The maximum number of lines of the upgrade tool's output that are printed.
 const REMARKS: usize = 3;
@@ -121,7 +121,7 @@ fn findings(page: &mut Page, outcome: &Outcome, read: Read) {
     }
 }
 
-/// Prints what the verdict depends on: defaults, injected faults, gaps and assumptions.
+/// Prints what the verdict depends on: defaults, injected faults, unsimulated input and assumed values.
 fn scope(page: &mut Page, outcome: &Outcome) {
     if !outcome.presets.is_empty() {
         page.paragraph(
@@ -149,7 +149,7 @@ fn upgrade(page: &mut Page, outcome: &Outcome) {
         UpgradeResult::Horizon => format!("still running after {time}, when the simulation limit was reached"),
     };
     page.heading("UPGRADE", &sum);
-    // If the run has violations, the blocker is printed with them instead.
+    // If the run has violations, what blocked the upgrade is printed with the violations instead.
     if let Some(blocker) = upgrade.blocker.as_ref().filter(|_| outcome.reasons.is_empty()) {
         page.paragraph("  blocked by: ", blocker);
     }

@@ -34,7 +34,7 @@ const MARGIN: (i32, i32) = (28, 1172);
 const TOP: i32 = 88;
 /// Space between two panels, in pixels.
 const GAP: i32 = 14;
-/// The maximum number of workloads that get a panel. Only one does if the node lanes need the space.
+/// The maximum number of workloads that get a panel. Only one workload does if the node lanes need the space.
 const APPS: usize = 3;
 /// The maximum number of node pool panels. If there are more pools, the smallest share the last panel.
 const POOLS: usize = 3;
@@ -192,7 +192,7 @@ fn body(canvas: &mut Canvas, axis: &Axis, bottom: i32, outcome: &Outcome, trace:
 }
 
 /// Selects the workloads that get a panel, by most lost requests and then by lowest share of ready pods. Also returns a
-/// note on the others.
+/// note on the other workloads.
 fn worst_apps<'a>(apps: &'a [Ready], requests: &Requests, most: usize) -> (Vec<&'a Ready>, String) {
     let mut sorted: Vec<&Ready> = apps.iter().filter(|app| app.most > 0).collect();
     let lost = |app: &Ready| requests.by_app.get(&app.app).map_or(0, |share| share.lost);

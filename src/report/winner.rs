@@ -142,7 +142,7 @@ pub(super) fn usual_failure(row: &Row) -> Option<Ending> {
     failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
 }
 
-/// Says why a variant ranks behind the first, as a phrase that follows its name.
+/// Says why a variant ranks behind the top-ranked variant, as a phrase that follows its name.
 fn disadvantage(row: &Row, lead: &Difference, seeds: u64) -> Option<String> {
     match lead.figure {
         Figure::Refuted if row.refuted > 0 => {
@@ -188,7 +188,7 @@ fn cheaper(found: &Comparison, first: &Row) -> Option<String> {
     })
 }
 
-/// The best safe variant whose etcd tolerates more failures than the first one's.
+/// The best safe variant whose etcd tolerates more failures than that of the top-ranked variant.
 fn more_tolerant(found: &Comparison, first: &Row) -> Option<String> {
     let own = first.quorum_margin?;
     let is_safe = |row: &&Row| row.always_holds() && row.upgraded() == found.seeds;
@@ -200,7 +200,7 @@ fn more_tolerant(found: &Comparison, first: &Row) -> Option<String> {
     ))
 }
 
-/// Why a variant is tied with the first, and what differs nevertheless.
+/// Why a variant is tied with the top-ranked variant, and what differs nevertheless.
 fn tie(found: &Comparison, tie: &Tie) -> String {
     let label = found.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
     let reason = tie.ranked_by.as_ref().map_or_else(|| "all ranking criteria are equal".to_owned(), insignificant);

@@ -34,12 +34,12 @@ struct Driver {
     dead: bool,
     /// Number of commands issued so far, across all restarts of the tool.
     orders: u32,
-    /// Number of commands issued before the last restart. Responses to them are dropped.
+    /// Number of commands issued before the last restart. Responses to those commands are dropped.
     orders_before: u32,
     client: ClientId,
     wait: Wait,
-    /// Whether the actor polls for any change and none has occurred since it last acted. Only the first change can
-    /// bring its wake-up forward.
+    /// Whether the actor polls for any change and no change has occurred since the actor last acted. Only the first
+    /// change can bring its wake-up forward.
     looks_at_anything: bool,
     /// Generation of the current wake-up timer. Timers of older generations are ignored.
     alarm: u32,
@@ -292,7 +292,7 @@ impl Drivers {
         let api = world.reported(driver.client, &mut self.static_pods);
         driver.wait = driver.actor.act(&world.view(api, &self.static_pods), answers, orders);
         if api.is_err() && world.may_answer(driver.client) {
-            // The next poll opens a new API connection, which may succeed although this one failed.
+            // The next poll opens a new API connection, which may succeed although this connection failed.
             let again = driver.wait.looks().map(|(poll, _)| poll.after(world.now()));
             let next = again.chain(driver.wait.alarm).min();
             driver.wait.alarm = next;
@@ -327,7 +327,7 @@ impl Drivers {
             world.order(actor, client, number, command);
         }
         if let Some(ended) = orders.ended.take() {
-            // Checked after the commands, because the last ones may remove old nodes.
+            // Checked after the commands, because the last commands may remove old nodes.
             let is_checked = index == 0 && self.must_upgrade;
             let ended = ended.and_then(|()| if is_checked { end_state::check_upgraded(world) } else { Ok(()) });
             world.effects().facts.insert(end_of_facts, Fact::PlanEnded { actor, completed: ended.is_ok() });

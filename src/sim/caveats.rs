@@ -8,9 +8,11 @@ use super::outcome::Verdict;
 use crate::import::FACTS_FILE;
 use crate::scenario::Gap;
 
-/// The value of [`Reason::law`](super::outcome::Reason::law) for a gap that is not accepted.
+/// The value of [`Reason::law`](super::outcome::Reason::law) for unsimulated input (a gap) that the user has not
+/// accepted.
 pub const GAP: &str = "gap";
-/// The value of [`Reason::law`](super::outcome::Reason::law) for an assumption that fails a strict scenario.
+/// The value of [`Reason::law`](super::outcome::Reason::law) for an assumed value on which the verdict of a strict
+/// scenario depends.
 pub const ASSUMPTION: &str = "assumption";
 
 /// What a verdict does not cover, and what it takes for granted.
@@ -69,7 +71,8 @@ pub struct Assumption {
 }
 
 impl Assumption {
-    /// The assumption, its consequence and its option in one paragraph; `None` if it does not affect the verdict.
+    /// The assumed value, the consequence of a worse value and the option that sets it, in one paragraph. `None` if the
+    /// value does not affect the verdict.
     pub fn warning(&self) -> Option<String> {
         let consequence = self.consequence.as_ref()?;
         let fact = self.fact.as_ref().map(|fact| format!(", or in {FACTS_FILE}: {}", fact.replace('\n', " ")));
@@ -79,7 +82,7 @@ impl Assumption {
 }
 
 impl Caveats {
-    /// The gaps that are not accepted.
+    /// The gaps (input that could not be simulated) that the user has not accepted.
     pub fn open_gaps(&self) -> impl Iterator<Item = &Gap> {
         self.gaps.iter().filter(|gap| !gap.accepted)
     }
@@ -97,12 +100,13 @@ impl Caveats {
         }
     }
 
-    /// The final verdict, given that of the simulation.
+    /// The final verdict: the `simulated` verdict, adjusted for unsimulated input and assumed values.
     pub(crate) fn verdict(&self, simulated: Verdict) -> Verdict {
         if simulated == Verdict::Holds && self.objection().is_some() { Verdict::Undecided } else { simulated }
     }
 
-    /// [`GAP`] or [`ASSUMPTION`] and a description, for each item that keeps the verdict from being `holds`.
+    /// [`GAP`] or [`ASSUMPTION`] and a description, for each piece of unsimulated input or assumed value that keeps the
+    /// verdict from being `holds`.
     pub(crate) fn blockers(&self) -> impl Iterator<Item = (&'static str, String)> {
         let gaps = self.open_gaps().map(|gap| (GAP, gap.warning()));
         gaps.chain(self.failed_assumptions().map(|warning| (ASSUMPTION, warning)))

@@ -106,7 +106,7 @@ pub(super) fn hours(time: Span) -> f64 {
     time.as_secs_f64() / SECONDS_PER_HOUR
 }
 
-/// The price of the extra capacity in the node pools that have a price. `None` if no pool has one.
+/// The price of the extra capacity in the node pools that have a price. `None` if no pool has a price.
 pub(super) fn extra_cost(scenario: &Scenario, world: &World) -> Option<f64> {
     let cost = |(pool, price): &(PoolId, f64)| hours(world.cloud().extra_time_of(*pool, world.now())) * price;
     scenario.prices.iter().map(cost).reduce(|sum, cost| sum + cost)

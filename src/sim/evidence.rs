@@ -36,7 +36,7 @@ pub(crate) struct WorkloadEvidence {
     pub(crate) unavailable: Option<u32>,
     /// Why a pod cannot be created or scheduled at the end.
     pub(crate) pending: Option<String>,
-    /// Empty if the upgrade completed.
+    /// The workload's state when the upgrade stopped early. Empty if the upgrade completed.
     pub(crate) at_stop: AtStop,
 }
 
@@ -47,7 +47,8 @@ pub(crate) struct AtStop {
     pub(crate) awaits_drain: bool,
     /// A PodDisruptionBudget blocks the eviction of a pod.
     pub(crate) is_held_by_pdb: bool,
-    /// The first refused eviction of such a pod. Some tools check PodDisruptionBudgets without trying to evict.
+    /// The first refused eviction of a pod that a PodDisruptionBudget protects. Some tools check PodDisruptionBudgets
+    /// without trying to evict.
     pub(crate) refusal: Option<Heard>,
     /// The upgrade tool waits because of some annotation, not necessarily this workload's.
     pub(crate) tool_awaits_annotation: bool,
@@ -70,10 +71,10 @@ impl WorkloadEvidence {
     }
 }
 
-/// The evidence of the workloads that have any.
+/// What a run shows about each workload, for the workloads with something to report.
 pub(crate) type Workloads = BTreeMap<AppId, WorkloadEvidence>;
 
-/// Collects the evidence. Empty for a run that does not attribute harm.
+/// Collects what the run shows about each workload. Empty for a run that does not attribute harm to workloads.
 pub(super) fn collect(run: &Simulation, ending: &Ending) -> Workloads {
     let Some(harms) = &run.harms else { return Workloads::new() };
     let (world, spec) = (&run.world, run.world.spec());

@@ -35,7 +35,7 @@ pub(super) struct Faults {
     progress: Progress,
     /// The random source for the intervals between arrivals of rate-based faults.
     draws: Draws,
-    /// The random stream of each fault. Only rate-based faults use theirs.
+    /// The random stream of each fault. Only rate-based faults use their stream.
     clocks: Vec<Clock>,
     /// Number of scheduled injections and repairs. Arrivals of rate-based faults are not counted, because they never
     /// end.
@@ -67,7 +67,7 @@ pub(crate) struct Arrivals {
 /// The position in the random stream from which a rate-based fault's arrival times are sampled.
 #[derive(Clone, Copy, Debug)]
 struct Clock {
-    /// The stream's name: fault kind, target, and an ordinal if several faults share both.
+    /// The stream's name: fault kind, target, and an ordinal if several faults share kind and target.
     name: Name,
     /// Number of intervals sampled so far.
     drawn: u64,

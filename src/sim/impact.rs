@@ -9,8 +9,8 @@ use crate::observe::handovers::Handover;
 use crate::world::ids::{AppId, FaultId};
 use crate::world::messages::fact::Unit;
 
-/// How long after the last control-plane step a leader or API server handover can still begin because of it. An
-/// estimate: the longest graceful shutdown of an API server.
+/// How long after the last control-plane step a leader failover or API reconnection can still begin because of that
+/// step. An estimate: the longest graceful shutdown of an API server.
 const LAST_HANDOVER: Span = Span::secs(60);
 
 /// The harm to one workload's clients. Each figure is the highest among its client groups.
@@ -36,7 +36,7 @@ pub(crate) struct Impact {
     pub(crate) workloads: BTreeMap<AppId, Harm>,
     /// The end of the last period at risk.
     pub(crate) at_risk_until: Time,
-    /// The handovers that began while the control plane was being upgraded.
+    /// The leader failovers and API reconnections that began while the control plane was being upgraded.
     pub(crate) handovers: Vec<Handover>,
     /// When each fault was injected, in time order.
     pub(crate) injections: Vec<(FaultId, Time)>,

@@ -175,7 +175,7 @@ pub struct Reason {
 }
 
 impl Reason {
-    /// Whether this is a gap or an assumption, rather than something that the simulation found.
+    /// Whether this reason is unsimulated input or an assumed value, rather than something that the simulation found.
     pub fn is_caveat(&self) -> bool {
         matches!(self.law.as_str(), GAP | ASSUMPTION)
     }

@@ -112,7 +112,8 @@ pub struct Simulation {
     pub(super) drivers: Drivers,
     pub(super) faults: Faults,
     pub(super) figures: Figures,
-    /// `None` in the runs of a proof, unless the verdict depends on which workload is harmed.
+    /// The harm attributed to each workload. `None` in the runs of a proof, unless the verdict depends on which
+    /// workload is harmed.
     pub(super) harms: Option<Box<Harms>>,
     accepts_findings: bool,
     pub(super) own: Watched,
@@ -164,7 +165,8 @@ impl Named for NamedWorld<'_> {
     }
 }
 
-/// Runs a scenario with one seed, exactly as written. Unlike [`Scenario::run`], it ignores gaps and assumptions.
+/// Runs a scenario with one seed, exactly as written. Unlike [`Scenario::run`], it ignores unsimulated input and does
+/// not test assumed values.
 ///
 /// # Errors
 /// If the cluster cannot become healthy, a simulator self-check fails, or the run is cancelled.

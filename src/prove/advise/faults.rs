@@ -1,4 +1,4 @@
-//! Extends the search for advice to the flaws that one injected fault reveals.
+//! Extends the search for advice to flaws: avoidable harm that one injected fault reveals.
 //!
 //! A full proof finds the flaws. Their problems then join the search, which tests each candidate against every
 //! injection point of the fault kinds involved. Another full proof confirms the result.
@@ -16,34 +16,35 @@ use crate::prove::report::Proof;
 use crate::prove::risk::StoredRisk;
 use crate::sim::outcome::Verdict;
 
-/// The most full proofs to run after the first. Each can reveal flaws that the earlier flaws hid.
+/// The most full proofs to run after the first. Each can reveal avoidable harm that earlier problems hid.
 const PROOFS_MAX: usize = 4;
 
 /// The results of the default proof with one fault.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct WithFaults {
-    /// The verdict of the proof with all changes.
+    /// The verdict of the proof with all advised changes.
     pub verdict: Verdict,
-    /// The number of runs in that proof.
+    /// The number of runs in the proof with all advised changes.
     pub runs: u64,
-    /// The flaws once the problems without faults are fixed.
+    /// The flaws (avoidable harm from faults) that remain once the problems without faults are fixed.
     pub flaws_before: Vec<StoredRisk>,
-    /// The flaws with all changes.
+    /// The flaws (avoidable harm from faults) that remain with all advised changes.
     pub flaws: Vec<StoredRisk>,
-    /// The residual risks with all changes.
+    /// The residual risks (unavoidable harm from faults) that remain with all advised changes.
     pub residual_risks: Vec<StoredRisk>,
 }
 
 /// The result of the search for changes that make a scenario tolerate one fault.
 pub(super) struct Hardened {
     pub(super) results: WithFaults,
-    /// The problems behind the remaining flaws.
+    /// The problems behind the remaining flaws (avoidable harm from faults).
     problems: Vec<Problem>,
 }
 
 impl Search<'_, '_, '_, '_> {
-    /// Adds the changes that remove the flaws of `state`, which holds without faults.
+    /// Adds the changes that remove the flaws (avoidable harm from faults) of `state`, which must already pass without
+    /// faults.
     pub(super) fn harden(&mut self, state: &mut State) -> Result<Hardened, Failed> {
         let ask = Ask { statics: false, ..Ask::default() };
         let mut proof = self.prove(state, &ask)?;
@@ -84,7 +85,7 @@ impl Search<'_, '_, '_, '_> {
         flaws::flaws_only(&state.plan, ask, self.trials.crew.work())
     }
 
-    /// The problems that the fault kinds under test cause in a candidate.
+    /// The problems that the fault kinds under test cause in a candidate scenario.
     pub(super) fn fault_problems(&self, plan: &crate::scenario::Scenario) -> Result<Vec<Problem>, Failed> {
         if self.fault_kinds.is_empty() {
             return Ok(Vec::new());

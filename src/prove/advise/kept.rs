@@ -37,7 +37,7 @@ fn is_below(known: &str, path: &str) -> bool {
     known.strip_prefix(path).is_some_and(|rest| rest.starts_with('.'))
 }
 
-/// The full path of every key in a scenario, and of those that advice can add to a workload.
+/// The full path of every key in a scenario, and of the keys that advice can add to a workload.
 fn paths(root: &Table) -> Vec<String> {
     let mut all = Vec::new();
     let mut open = vec![(String::new(), root)];

@@ -48,13 +48,13 @@ impl Default for Question {
 
 /// The number of simulation events up to which a run is short enough for [`next`] to answer in about a second.
 pub const SHORT_RUN: u64 = 150_000;
-/// The most seeds on which candidates are compared at first. Longer runs than [`SHORT_RUN`] get fewer.
+/// The most seeds on which candidate fixes are compared at first. Runs longer than [`SHORT_RUN`] get fewer seeds.
 const FIRST_SEEDS: u64 = 4;
 /// The fewest seeds on which the changes are confirmed, however long a run takes.
 const CONFIRMING_SEEDS_MIN: u64 = 4;
-/// One in this many confirming seeds is also run with slow start-ups.
+/// One in this many of the seeds that confirm the advice is also run with slow pod start-ups.
 const SLOW_SHARE: usize = 4;
-/// The confirming seeds that run between two checks of the time budget.
+/// The number of seeds that run between two checks of the time budget while the advice is confirmed.
 const SEEDS_PER_BATCH: usize = 16;
 /// The most times that the search for fixes resumes because a confirming seed shows a new problem.
 const RESUMPTIONS_MAX: usize = 3;
@@ -92,7 +92,7 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
     if let Some(hardened) = hardened {
         search.conclude(&mut advice, plan, &state, hardened);
     }
-    // Skipped if flaws were fixed, because runs without faults would make those changes look useless.
+    // Skipped if some changes are for fault tolerance, because runs without faults would make those look useless.
     if search.trials.events_per_run.get() <= SHORT_RUN && !had_flaws {
         search.weigh(&state, &mut advice.changes)?;
     }
@@ -107,7 +107,8 @@ pub fn advise(plan: &Scenario, asked: &Question, work: &mut Work<'_>) -> Result<
     Ok(advice)
 }
 
-/// Like [`advise`], but on one seed only and without testing assumptions. `None` if the scenario holds on that seed.
+/// Like [`advise`], but on one seed only and without testing worse values for assumed settings. `None` if the scenario
+/// holds on that seed.
 ///
 /// # Errors
 /// As [`advise`].
@@ -147,7 +148,7 @@ impl Search<'_, '_, '_, '_> {
         }
     }
 
-    /// Withdraws the changes that violate an invariant of the cluster, or block a drain, that was fine without them.
+    /// Withdraws the changes that newly violate a cluster-wide invariant or newly block a drain.
     fn without_regressions(&mut self, unchanged: &State, state: State) -> Result<State, Failed> {
         // An upgrade that was blocked never reached its later problems, so those are not regressions.
         let was_blocked = unchanged.usual.problems.values().any(|problem| problem.severity == Severity::Blocks);

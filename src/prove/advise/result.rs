@@ -58,7 +58,7 @@ pub struct Needed {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Fix {
-    /// The problem before the changes. Its `fix` lists them in words.
+    /// The problem before the changes. Its `fix` lists the changes in words.
     #[serde(flatten)]
     pub finding: Finding,
     /// The [`Needed::path`] of each change.
@@ -72,7 +72,7 @@ pub struct Fix {
 pub struct Remains {
     /// The name of the workload or of the invariant.
     pub of: String,
-    /// The cause and the obstacle.
+    /// The problem's cause, and why no change removes the problem.
     pub why: String,
 }
 
@@ -99,7 +99,7 @@ pub struct Advice {
     pub strategy: String,
     /// The verdict on the scenario with the changes.
     pub verdict: Verdict,
-    /// The gaps and assumptions that limit the result.
+    /// The unsimulated input and assumed values that limit the result.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -114,16 +114,16 @@ pub struct Advice {
     /// The results with one injected fault. `None` if they were not requested, or the scenario fails without faults.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub with_faults: Option<super::WithFaults>,
-    /// The changes, those for the worst problem first.
+    /// The advised changes, starting with the changes for the worst problem.
     pub changes: Vec<Needed>,
-    /// The same changes, grouped by the problem that they are for.
+    /// The advised changes, grouped by the problem that they fix.
     pub fixes: Vec<Fix>,
     /// The problems that remain after the changes, worst first.
     pub findings: Vec<Finding>,
-    /// The same problems in short, and any simulation limit that was reached.
+    /// A summary of each remaining problem, and any simulation limit that was reached.
     pub remains: Vec<Remains>,
     /// The workloads that would still drop requests of keep-alive clients, or requests in flight, unless their own code
-    /// shuts down gracefully. Manifests do not show whether it does.
+    /// shuts down gracefully. Manifests do not show whether the code does.
     pub application_changes: Vec<ObjectName>,
     /// Whether the time budget ran out, so that there may be more to fix or fewer seeds were simulated.
     pub out_of_time: bool,
@@ -142,7 +142,7 @@ impl Advice {
     }
 }
 
-/// The results of a candidate for one workload or invariant, with slow start-ups if those fail more often.
+/// The results of a candidate fix for one workload or invariant, with slow start-ups if those fail more often.
 pub(super) fn came_of(subject: &Subject, state: &State) -> Came {
     let of = |tried: &Tried| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
@@ -222,7 +222,7 @@ impl Search<'_, '_, '_, '_> {
         })
     }
 
-    /// The changes in effect, by problem and as one list, both worst problem first.
+    /// The changes in effect, by problem and as one list, each ordered worst problem first.
     fn fixes(&self, given: &Scenario, unchanged: &State, state: &State) -> (Vec<Fix>, Vec<Needed>) {
         let mut changes: BTreeMap<String, &Change> =
             search::changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();

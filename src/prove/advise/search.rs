@@ -13,12 +13,12 @@ use crate::prove::remedies::{Change, Remedy, Survey, change};
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 
-/// The most rounds of remedies. Each uncovers the problems that the previous ones hid.
+/// The most rounds of remedies. Each round uncovers problems that were hidden by the problems fixed before.
 const ROUNDS_MAX: usize = 12;
-/// The most values that are tried for one key.
+/// The most values that are tried for one scenario key.
 const VALUES_MAX: usize = 3;
-/// A change counts as helping only if the time at risk without it exceeds 1.5 times that with it, plus this margin. An
-/// estimate of the noise between two runs that differ in unrelated settings.
+/// A change counts as helping only if the time at risk without the change exceeds 1.5 times the time with it, plus this
+/// margin. An estimate of the noise between two runs that differ in unrelated settings.
 const NOISE: Span = Span::millis(100);
 
 /// Changes that are made and removed together.
@@ -39,7 +39,7 @@ pub(super) struct State {
     pub(super) blockers: BTreeMap<AppId, Problem>,
     /// The scenario with the steps applied and without the `blockers`.
     pub(super) plan: Scenario,
-    /// `plan` with slow pod start-ups, if any workload is to be tested with them.
+    /// `plan` with slow pod start-ups, if any workload is to be tested that way.
     pub(super) slow_plan: Option<Scenario>,
     pub(super) usual: Tried,
     pub(super) slow: Tried,
@@ -79,15 +79,15 @@ pub(super) struct Search<'p, 'c, 'a, 'w> {
     pub(super) survey: Survey<'p>,
     /// The scenario keys that must not change (`--keep`).
     keep: &'p [String],
-    /// The seeds on which candidates are compared.
+    /// The seeds on which candidate fixes are compared.
     pub(super) seeds: Vec<u64>,
-    /// The values that were tried, by path.
+    /// The values that were tried, by scenario key.
     tried: BTreeMap<String, Vec<String>>,
     /// The problem of each workload or invariant before any change was made for it.
     pub(super) original: BTreeMap<Subject, Problem>,
     /// The workloads and invariants whose changes were withdrawn, each with the reason.
     pub(super) withdrawn: BTreeMap<Subject, String>,
-    /// The fault kinds that each candidate must also tolerate.
+    /// The fault kinds that each candidate fix must also tolerate.
     pub(super) fault_kinds: Vec<&'static crate::fault::FaultEntry>,
 }
 
@@ -101,12 +101,12 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
         self.trials.crew.over()()
     }
 
-    /// Simulates the unchanged scenario. Unlike a candidate, it must be able to run.
+    /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
     pub(super) fn unchanged(&self) -> Result<State, Failed> {
         self.simulate(self.survey.plan.clone(), Vec::new(), BTreeMap::new())
     }
 
-    /// Simulates a candidate; `None` if the scenario is invalid or never healthy with it.
+    /// Simulates a candidate set of changes. `None` if they make the scenario invalid or the cluster never healthy.
     pub(super) fn evaluate(
         &self,
         steps: Vec<Step>,
@@ -227,7 +227,7 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
             .any(|kept| path.strip_prefix(kept).is_some_and(|rest| rest.is_empty() || rest.starts_with('.')))
     }
 
-    /// Leaves out the changes that the user ruled out, and those that would be useless or invalid without them.
+    /// Leaves out the changes that `--keep` forbids, and any change that is useless or invalid without a forbidden one.
     fn allowed(&self, mut changes: Vec<Change>) -> Vec<Change> {
         let lacks = |setting| changes.iter().any(|change| change.setting == setting && self.is_kept(change));
         let lacks_replica = lacks(change::REPLICAS) || lacks(change::HPA_MIN);
@@ -263,7 +263,7 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
         Ok(state)
     }
 
-    /// Removes the alternatives that do not help, one key at a time and the latest first.
+    /// Removes the optional changes that do not help, one scenario key at a time, starting with the latest key.
     fn pruned(&mut self, mut state: State) -> Result<State, Failed> {
         let key_of = |step: &Step| step.changes.first().filter(|_| !step.is_standard).map(|change| change.setting.key);
         let mut keys: Vec<&str> = state.steps.iter().rev().filter_map(key_of).collect();

@@ -23,8 +23,8 @@ pub(super) struct Tried {
     /// The worst problem of each workload or invariant on any seed, with the causes from all seeds. Accepted problems
     /// are left out.
     pub(super) problems: BTreeMap<Subject, Problem>,
-    /// The seeds that do not hold, each with the subjects that have a problem. A seed that only reached a simulation
-    /// limit has none.
+    /// The failing seeds, each with the workloads or invariants that have a problem. That set is empty for a seed that
+    /// only reached a simulation limit.
     pub(super) failing: Vec<(u64, BTreeSet<Subject>)>,
 }
 

@@ -34,7 +34,7 @@ pub struct SettingDifference {
     pub key: String,
     /// Why the setting differs.
     pub kind: DifferenceKind,
-    /// Its value by variant name. For an ignored setting, `ignored` for each variant that ignores it.
+    /// The setting's value by variant name. For an ignored setting, `ignored` for each variant that ignores it.
     pub values: BTreeMap<String, String>,
     /// A human-readable summary of the values by strategy. The wording may change between releases.
     pub message: String,

@@ -62,26 +62,27 @@ pub struct Comparison {
     pub factors: Vec<Factor>,
     /// The overrides that apply to all variants (`--set`).
     pub settings: Vec<String>,
-    /// The failure rate that the rows' risks assume. `None` unless the variants were ranked by their risk under one fault.
+    /// The component failure rate from which each variant's chance of harm is computed. `None` unless the variants were
+    /// ranked by their risk under one fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure_rate: Option<FailureRate>,
-    /// The kinds of fault that those risks cover.
+    /// The fault kinds that each variant's chance of harm covers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fault_kinds: Vec<&'static str>,
-    /// The invariants that those risks cover. `None` for those of the objective.
+    /// The invariants that each variant's chance of harm covers. `None` means the objective's invariants.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault_invariants: Option<Vec<&'static str>>,
     /// The variants in the order of the ranking.
     pub rows: Vec<Row>,
-    /// Each other variant against the first, on the same seeds.
+    /// Comparisons of each other variant with the top-ranked variant, on the same seeds.
     pub pairs: Vec<Pair>,
-    /// The variants that are not significantly worse than the first, in the order of the ranking.
+    /// The variants that are not significantly worse than the top-ranked variant, in the order of the ranking.
     pub ties: Vec<Tie>,
     /// The defaults that differ between variants, and the settings that a variant ignores.
     pub differences: Vec<SettingDifference>,
     /// Sentences on the infrastructure that variants were given in place of their strategy's defaults.
     pub shared_infrastructure: Vec<String>,
-    /// The gaps and assumptions of the first variant in the ranking.
+    /// The unsimulated input and assumed values of the top-ranked variant.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -98,8 +99,8 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Whether the ranking can be relied on: `undecided` if a gap, or in a strict scenario an assumption, could change
-    /// it, and otherwise `holds`.
+    /// Whether the ranking can be relied on: `undecided` if unsimulated input (or, in a strict scenario, an assumed
+    /// value) could change the ranking, and otherwise `holds`.
     pub fn verdict(&self) -> Verdict {
         self.caveats.verdict(Verdict::Holds)
     }
@@ -112,7 +113,7 @@ pub struct Pair {
     pub first: String,
     /// The name of the second variant.
     pub second: String,
-    /// The number of seeds that refute only the first, and only the second.
+    /// The number of seeds that refute only the first variant, and only the second variant.
     pub only: (u64, u64),
     /// The p-value of the difference in refuted seeds (exact McNemar test). It is Holm-corrected for all pairs of
     /// variants, because the same runs decide which variant comes first.
@@ -240,8 +241,8 @@ pub fn draw_part(variants: &[Variant], seeds: u64, part: Part, work: &mut Work<'
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
 }
 
-/// The variants to simulate. If assumed infrastructure alone makes one fail, it is replaced in all, so that they stay
-/// comparable.
+/// The variants to simulate. If a variant fails only because of assumed infrastructure (node capacity or load
+/// balancer), all variants get more favorable infrastructure, so that they stay comparable.
 fn reviewed(variants: &[Variant], stop: &AtomicBool) -> Result<(Review, Vec<Variant>), Failed> {
     // The order in which the variants were given must not affect the result.
     let mut plans: Vec<&Scenario> = variants.iter().map(|variant| &variant.plan).collect();
@@ -267,7 +268,7 @@ struct Job {
     known: Option<Drawn>,
 }
 
-/// Each variant's runs on these seeds. Takes them from the journal if it has them, and adds the others to it.
+/// Each variant's runs on these seeds. Reuses the runs that the journal has, and stores new runs there.
 fn simulate(variants: &[Variant], seeds: &[u64], crew: &mut Crew<'_, '_>) -> Result<Vec<Vec<Drawn>>, Failed> {
     let stop = crew.stop();
     let total = (seeds.len() * variants.len()) as u64;

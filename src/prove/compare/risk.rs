@@ -16,17 +16,17 @@ use crate::sim::outcome::Verdict;
 pub struct RiskOptions {
     /// The options of each variant's proof. Only one fault is injected, whatever `faults` says.
     pub proof: Ask,
-    /// The failure rate that the chances assume.
+    /// The component failure rate from which the chances of harm are computed.
     pub failure_rate: FailureRate,
 }
 
-/// The flaws and residual risks of one variant under one fault.
+/// The avoidable and unavoidable harm that one fault does during a variant's upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct VariantRisk {
-    /// The chance per upgrade that a fault triggers any flaw. `None` if no flaw was found.
+    /// The chance per upgrade that a fault causes avoidable harm (a flaw). `None` if no flaw was found.
     pub flaw_total: Option<Chance>,
-    /// The chance per upgrade that a fault triggers any residual risk. `None` if none was found.
+    /// The chance per upgrade that a fault causes unavoidable harm (a residual risk). `None` if none was found.
     pub residual_total: Option<Chance>,
     /// Harm that the variant could avoid, worst first. `prove` adds the causes and fixes.
     pub flaws: Vec<Risk>,
@@ -34,7 +34,8 @@ pub struct VariantRisk {
     pub residual_risks: Vec<Risk>,
 }
 
-/// Proves a variant with one fault. `None` if it fails without faults, or if the proof cannot measure its risk.
+/// Proves a variant with one fault. `None` if the variant fails without faults, or if the proof cannot measure its
+/// risk.
 pub(super) fn measure(
     variant: &Variant,
     options: &RiskOptions,

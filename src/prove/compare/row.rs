@@ -92,9 +92,10 @@ pub struct Row {
     /// The mean price of the extra node-hours. `None` if no node pool has a price.
     pub extra_cost: Option<f64>,
     /// The median time until a control-plane node runs the new version and cannot be rolled back, in seconds. `None` if
-    /// none is upgraded, or for a managed control plane.
+    /// no such node is upgraded, or for a managed control plane.
     pub no_return_s: Option<f64>,
-    /// Its risk under one fault. `None` if that was not requested, if it fails without faults, or if a proof is undecided.
+    /// The variant's risk under one fault. `None` if that was not requested, if the variant fails without faults, or if
+    /// its proof is undecided.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub risk: Option<VariantRisk>,
     /// The state of the cluster after the first seed on which the upgrade did not complete.
@@ -142,7 +143,7 @@ impl Row {
         if self.skips_upgrade { 0 } else { self.completed }
     }
 
-    /// Whether a proof with one fault found a flaw in it.
+    /// Whether a proof with one fault found harm that the variant could avoid (a flaw).
     pub(crate) fn has_flaws(&self) -> bool {
         self.risk.as_ref().is_some_and(|risk| !risk.flaws.is_empty())
     }
@@ -168,7 +169,7 @@ impl Runs<'_> {
         self.variant.name == row.name && self.variant.plan.hash == row.hash
     }
 
-    /// Summarises the runs. Repeats up to two of them for the details.
+    /// Summarises the variant's runs. Simulates up to two seeds again to get details for the report.
     pub(super) fn row(&self, stop: &AtomicBool) -> Result<Row, Failed> {
         let (Variant { name, plan }, runs) = (self.variant, self.runs);
         let is_managed = plan.spec.control_plane.managed;

@@ -61,7 +61,7 @@ impl Problem {
     }
 }
 
-/// The problems of a run: at least one if it is refuted, and only accepted ones if it is not.
+/// The problems of a run: at least one if it is refuted, and otherwise only problems that the scenario accepts.
 pub(crate) fn diagnose(survey: &Survey<'_>, outcome: &Outcome) -> Vec<Problem> {
     let violates = |law: &str| outcome.reasons.iter().any(|reason| reason.law == law);
     let is_stopped = violates(laws::COMPLETION)

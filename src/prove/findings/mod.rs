@@ -21,8 +21,8 @@ use crate::sim::outcome::UpgradeResult;
 use crate::sim::{self, Finished, InternalError, Watch};
 use crate::world::ids::AppId;
 
-/// The most additional runs of a blocked upgrade. Each removes all blockers found so far, and the first finds all that
-/// the manifests show, so further runs are for those that depend on where pods land.
+/// The most additional runs of a blocked upgrade. Each run removes all drain blockers found so far. The first run finds
+/// every blocker that the manifests show, so further runs are for blockers that depend on where pods land.
 const UNBLOCKED_RUNS_MAX: usize = 4;
 
 /// Adds the findings and the safe workloads to a finished run of `simulated`. `given` is the scenario as it was read,
@@ -48,7 +48,7 @@ pub(super) fn add(
         let again = match sim::run(&unblocked, finished.outcome.seed, Watch { progress: None, ..watch }) {
             Ok(again) => again,
             Err(stopped @ InternalError::Stopped { .. }) => return Err(stopped),
-            // The user did not write this scenario, so its failure must not discard their result.
+            // The user did not write this scenario, so its failure must not discard the user's result.
             Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => break,
         };
         problems = diagnose(&Survey::new(&unblocked), &again.outcome);
@@ -63,7 +63,7 @@ pub(super) fn add(
     Ok(())
 }
 
-/// The sort key that puts the worst finding first and the accepted ones last.
+/// The sort key that puts the worst finding first and the accepted findings last.
 pub(super) fn rank(finding: &Finding) -> impl Ord + use<> {
     (finding.accepted, finding.severity, finding.workload.is_some(), Reverse(finding.seconds.to_bits()))
 }
@@ -84,7 +84,7 @@ fn accepted_blockers(plan: &Scenario) -> impl Iterator<Item = Problem> {
     })
 }
 
-/// Collects the findings of a run and of its repetitions without drain blockers.
+/// Collects the findings of a run and of the additional runs in which its drain blockers are removed.
 struct Report<'a> {
     survey: &'a Survey<'a>,
     given: &'a Scenario,

@@ -138,7 +138,7 @@ fn details(survey: &Survey<'_>, app: AppId, problem: &Problem) -> Option<String>
     }
 }
 
-/// What the pod that ended an outage spent most of it waiting for.
+/// What the pod that ended an outage was waiting for during most of that outage.
 fn wait(survey: &Survey<'_>, app: AppId, downtime: &Downtime) -> Option<String> {
     let (stage, span) = downtime.longest_wait().filter(|_| !downtime.had_running_pod())?;
     let (spec, time) = (survey.app(app), length(span.as_secs_f64()));

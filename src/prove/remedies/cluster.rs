@@ -8,7 +8,7 @@ use crate::world::ids::AppId;
 
 /// Spare capacity to aim for when adding nodes, as a percentage of the pods' requests. An estimate.
 const HEADROOM_PERCENT: u64 = 20;
-/// The fewest control-plane nodes with which etcd survives the upgrade of one.
+/// The fewest control-plane nodes with which etcd survives the upgrade of one node.
 const CONTROL_PLANE_NODES_MIN: u32 = 3;
 
 /// The purpose of a change to the strategy's settings.

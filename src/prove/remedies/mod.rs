@@ -1,7 +1,7 @@
 //! The table of fixes, by root cause. Findings and `check` print its entries, and `advise` tests them.
 //!
 //! Remedies follow standard practice rather than what merely passes the simulation. For example, a single replica gets
-//! a second one, although a long enough preStop sleep would often outlast the start of its replacement.
+//! a second replica, although a long enough preStop sleep would often outlast the start of its replacement.
 
 mod cause;
 pub(super) mod change;

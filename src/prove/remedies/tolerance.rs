@@ -7,12 +7,12 @@ use crate::base::Span;
 use crate::world::ids::AppId;
 use crate::world::spec::{HealthCheck, OnDown, Spread};
 
-/// The fewest etcd members that keep quorum if one is being upgraded and another fails.
+/// The fewest etcd members that keep quorum if one member is being upgraded and another fails.
 const CONTROL_PLANE_NODES: u32 = 5;
 /// The fewest replicas that leave one serving if one is drained and another fails.
 const REPLICAS: u32 = 3;
 /// The preStop sleeps to try, in seconds. They outlast a leader failover (about 25 s), then the detection of a dead API
-/// server connection (45 s), then both.
+/// server connection (45 s), then both delays together.
 const SLEEPS_S: [u64; 3] = [30, 60, 90];
 
 impl Survey<'_> {
@@ -22,7 +22,7 @@ impl Survey<'_> {
         Remedy::manual(manual).standard(self.five_nodes()).standard(self.tuning(Tuning::ControlPlanePace))
     }
 
-    /// The remedy for a workload whose last pods fail while a drain has removed another.
+    /// The remedy for a workload whose last pods fail while a drain has removed another pod.
     pub(super) fn spare_replica(&self, app: AppId) -> Remedy {
         let is_short = self.app(app).replicas < REPLICAS;
         Remedy::manual("run three or more replicas on different nodes and in different zones")

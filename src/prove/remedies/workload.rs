@@ -13,16 +13,16 @@ use crate::world::spec::{BudgetSpec, ExternalPolicy, Keeper, OnSigterm, Spread, 
 /// The preStop sleep beyond a load balancer's known delay, in seconds. Endpoint updates take about 1 s in a healthy
 /// cluster; the rest is a margin for a busy control plane. An estimate.
 const SLEEP_MARGIN_S: u64 = 10;
-/// The longest preStop sleep to try when the computed one is not enough, in seconds. An estimate.
+/// The longest preStop sleep to try when the computed sleep is not enough, in seconds. An estimate.
 const SLEEP_TRIED_MAX_S: u64 = 60;
-/// The bounds on the time to leave between the end of the preStop hook and SIGKILL, in seconds. The upper one is what
+/// The bounds on the time to leave between the end of the preStop hook and SIGKILL, in seconds. The upper bound is what
 /// the default grace period of 30 s leaves after a 10 s sleep. An estimate.
 const SHUTDOWN_S: std::ops::RangeInclusive<u64> = 10..=20;
 /// A startup probe that allows 2 minutes, twice the slow start-up that advice is tested with.
 const STARTUP_PROBE: &str = "{ period = \"5s\", failure_threshold = 24 }";
 /// The connection draining timeout to suggest, in seconds. An estimate that covers ordinary requests.
 const DRAINING_S: u64 = 60;
-/// The fewest members with which a consensus group survives the loss of one.
+/// The fewest members with which a consensus group survives the loss of one member.
 const QUORUM_MEMBERS_MIN: u32 = 3;
 /// The quantile used in place of the maximum of an unbounded distribution.
 const WORST_CASE: Ratio = Ratio::from_ppm(999_000);

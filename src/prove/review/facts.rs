@@ -1,4 +1,4 @@
-//! The lines of a facts file that replace an assumption.
+//! The lines of a facts file (`--facts`) with which the user can replace a value that the import assumed.
 
 use super::wording::workload;
 use crate::config::printed::printed_key;
@@ -27,7 +27,7 @@ pub(super) fn example(plan: &Scenario, assumption: &Assumption) -> Option<String
     let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;
     let app = plan.spec.apps.ids().find(|app| plan.spec.apps[*app].name == workload(subject))?;
     let mut header = format!("workload.{}", name(plan, app)?);
-    // How clients connect is stated once for all of them, but each caller has its own rate.
+    // A facts file states how clients connect once per workload, but a request rate for each caller.
     if let Some(caller) = caller(plan, app, subject).filter(|_| topic == Topic::RequestRate) {
         header += &format!(".callers.{}", name(plan, caller)?);
     }

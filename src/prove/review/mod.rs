@@ -1,7 +1,7 @@
-//! Applies a scenario's gaps and assumptions to the final verdict.
+//! Applies a scenario's gaps (input that the import cannot simulate) and assumed values to the final verdict.
 //!
 //! [`sim::run`] judges a scenario exactly as written, and so do the runs inside a proof, an advice search and a
-//! comparison. Around them, a review does two things:
+//! comparison. Around those runs, a review does two things:
 //!
 //! - If a violation is caused only by assumed infrastructure, the command simulates benign infrastructure (more
 //!   capacity, or connection draining) instead, and reports that as an assumption.
@@ -24,7 +24,7 @@ use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::{self, Finished, InternalError, Outcome, Watch};
 use crate::world::messages::fact::Fact;
 
-/// The topics whose assumed values may be to blame for a violation.
+/// The kinds of assumed infrastructure value that may be to blame for a violation.
 const INFRASTRUCTURE: [Topic; 3] = [Topic::LoadBalancer, Topic::NodeSize, Topic::NodeCount];
 /// The number of seeds that must pass with more favorable infrastructure, so that different timing alone does not
 /// explain the pass.
@@ -32,9 +32,9 @@ const BENIGN_SEEDS: u64 = 3;
 /// A pod that stays unscheduled for longer than this lacks a node; a scheduler failover is shorter. An estimate.
 const PENDING_MAX: Span = Span::secs(30);
 
-/// Runs one seed like [`sim::run`], and applies the scenario's gaps and assumptions to the verdict.
+/// Runs one seed like [`sim::run`], and applies the scenario's unsimulated input and assumed values to the verdict.
 ///
-/// A scenario with assumptions takes extra runs, whose number does not depend on the number of workloads.
+/// A scenario with assumed values takes extra runs, whose number does not depend on the number of workloads.
 ///
 /// # Errors
 /// As [`sim::run`].
@@ -56,7 +56,8 @@ pub fn run(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, Int
     Ok(finished)
 }
 
-/// The scenario with plausible worse values for the assumptions of these topics; `None` if there are none.
+/// The scenario with plausible worse values in place of the assumed values of these topics. `None` if there is no worse
+/// value.
 pub(super) fn with_worse(plan: &Scenario, topics: &[Topic]) -> Option<Scenario> {
     topics.iter().fold(None, |so_far: Option<Scenario>, topic| {
         let worse = variants::worse(so_far.as_ref().unwrap_or(plan), *topic);
@@ -76,7 +77,7 @@ struct Excuse {
     trial: Trial,
 }
 
-/// A run with the less favorable values for one kind of assumption.
+/// A run with the less favorable values for one kind of assumed value.
 struct Trial {
     /// The workloads, client groups or node pools whose values were changed.
     changed: BTreeSet<String>,
@@ -85,12 +86,13 @@ struct Trial {
 }
 
 impl Review {
-    /// A review that replaces nothing.
+    /// Creates a review that keeps all assumed infrastructure values.
     pub(super) const fn unchanged(seed: u64) -> Review {
         Review { seed, excuse: None }
     }
 
-    /// Reviews a scenario on one seed. Simulates nothing unless the scenario assumes infrastructure.
+    /// Checks on one seed whether assumed infrastructure alone causes a violation. Simulates nothing unless the
+    /// scenario assumes infrastructure.
     pub(super) fn new(plan: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Review, InternalError> {
         let first = match plan.assumed.iter().any(|assumed| INFRASTRUCTURE.contains(&assumed.topic)) {
             true => attempt(plan, seed, Watch { stop, ..Watch::default() })?,
@@ -99,7 +101,8 @@ impl Review {
         first.map_or(Ok(Review::unchanged(seed)), |first| Review::after(plan, &first, stop))
     }
 
-    /// Reviews a scenario on the seed of a run that has finished.
+    /// Checks whether assumed infrastructure alone caused a violation in the finished run `first`, starting with its
+    /// seed.
     fn after(plan: &Scenario, first: &Finished, stop: Option<&AtomicBool>) -> Result<Review, InternalError> {
         let seed = first.outcome.seed;
         let suspects = if first.outcome.verdict == Verdict::Refuted { suspects(plan, first, stop)? } else { vec![] };
@@ -116,18 +119,20 @@ impl Review {
         Ok(Review::unchanged(seed))
     }
 
-    /// Whether the review replaces assumed infrastructure.
+    /// Whether more favorable infrastructure is simulated in place of the assumed infrastructure.
     pub(super) const fn replaces_infrastructure(&self) -> bool {
         self.excuse.is_some()
     }
 
-    /// The scenario to simulate in place of `plan`.
+    /// The scenario to simulate: `plan`, with more favorable infrastructure if the assumed values alone cause a
+    /// violation.
     pub(super) fn basis<'p>(&self, plan: &'p Scenario) -> Cow<'p, Scenario> {
         let benign = self.excuse.as_ref().and_then(|excuse| variants::benign(plan, &excuse.topics)?.plan.ok());
         benign.map_or(Cow::Borrowed(plan), Cow::Owned)
     }
 
-    /// Lists the gaps and assumptions of `basis`, and tests the assumptions if the `simulated` verdict is `holds`.
+    /// Lists the unsimulated input and assumed values of `basis`. If the `simulated` verdict is `holds`, also tests
+    /// whether worse values would change that verdict.
     pub(super) fn caveats(
         &self,
         basis: &Scenario,
@@ -166,8 +171,8 @@ impl Trial {
         Ok(Trial { changed: worse.changed, outcome: finished.map(|finished| finished.outcome) })
     }
 
-    /// Describes one assumption with the result of this run. Harm is attributed to the changed workloads that suffer
-    /// it. If none does, any changed value may be the cause.
+    /// Describes one assumed value with the result of this run. Harm is attributed to the changed workloads that suffer
+    /// it. If no changed workload does, any changed value may be the cause.
     fn assumption(&self, plan: &Scenario, assumed: &Assumed, is_benign: bool) -> Assumption {
         let harmless = || Assumption { flips_verdict: Some(false), ..untested(assumed) };
         let mut subjects: Vec<&String> = assumed.of.iter().filter(|name| self.changed.contains(*name)).collect();
@@ -238,8 +243,8 @@ fn always_holds(plan: &Scenario, first_seed: u64, stop: Option<&AtomicBool>) -> 
     Ok(true)
 }
 
-/// The assumed infrastructure that may have caused the violation in `run`. Nodes are suspects only if a pod lacked
-/// one: otherwise more nodes would merely change the order of evictions, and could hide a flaw of the workload.
+/// The assumed infrastructure that may have caused the violation in `run`. Nodes are suspects only if a pod lacked a
+/// node: otherwise more nodes would merely change the order of evictions, and could hide a problem of the workload.
 fn suspects(plan: &Scenario, run: &Finished, stop: Option<&AtomicBool>) -> Result<Vec<Topic>, InternalError> {
     let mut suspects = INFRASTRUCTURE.to_vec();
     suspects.retain(|topic| plan.assumed.iter().any(|assumed| assumed.topic == *topic));

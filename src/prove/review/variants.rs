@@ -35,7 +35,7 @@ pub(super) struct Variant {
     pub(super) changed: BTreeSet<String>,
 }
 
-/// The tool that a cluster may plausibly be upgraded with instead of `strategy`.
+/// The upgrade tool that a cluster may plausibly be upgraded with instead of `strategy`.
 pub(super) fn other_strategy(strategy: &str) -> &'static str {
     match strategy {
         "eks-managed" => "eks-managed-minimal",
@@ -48,7 +48,7 @@ pub(super) fn other_strategy(strategy: &str) -> &'static str {
     }
 }
 
-/// Replaces the assumed values of `topic` by plausible worse ones. `None` if there are none.
+/// Replaces the assumed values of `topic` by plausible worse ones. `None` if there is no worse value.
 pub(super) fn worse(plan: &Scenario, topic: Topic) -> Option<Variant> {
     let apps: BTreeMap<&str, AppId> = plan.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     let survey = Survey::new(plan);
@@ -78,8 +78,8 @@ pub(super) fn worse(plan: &Scenario, topic: Topic) -> Option<Variant> {
     })
 }
 
-/// Replaces the assumed infrastructure of `topics` by one that is less likely to cause a violation. `None` if there is
-/// none.
+/// Replaces the assumed infrastructure of `topics` by infrastructure that is less likely to cause a violation. `None`
+/// if nothing can be replaced.
 pub(super) fn benign(plan: &Scenario, topics: &[Topic]) -> Option<Variant> {
     variant(plan, topics, |topic, _, table| match topic {
         Topic::NodeCount | Topic::NodeSize => scale(table, topic, |capacity| capacity.saturating_mul(MORE_CAPACITY)),
@@ -97,8 +97,9 @@ pub(super) fn benign(plan: &Scenario, topics: &[Topic]) -> Option<Variant> {
     })
 }
 
-/// Applies `change`, which returns whether it changed the table, to each subject of an assumption about `topics`. The
-/// variant keeps the identity, the objective and the list of assumptions of `plan`.
+/// Applies `change`, which returns whether it changed the table, to each workload, client group or node pool that has
+/// an assumed value in `topics`. The variant keeps the identity, the objective and the list of assumed values of
+/// `plan`.
 fn variant(plan: &Scenario, topics: &[Topic], change: impl Fn(Topic, &str, &mut Table) -> bool) -> Option<Variant> {
     let assumed = |topic: Topic| plan.assumed.iter().filter(move |entry| entry.topic == topic);
     topics.iter().flat_map(|topic| assumed(*topic)).next()?;
@@ -132,14 +133,14 @@ fn has_text(table: &Table, key: &str, text: &str) -> bool {
     table.get(key).is_some_and(|value| value.kind == edit::text(text).kind)
 }
 
-/// Returns whether the value changed.
+/// Sets `key` to the string `text`, and returns whether the value changed.
 fn set_text(table: &mut Table, key: &str, text: &str) -> bool {
     let differs = !has_text(table, key, text);
     edit::set(table, key, edit::text(text));
     differs
 }
 
-/// Applies `factor` to the topic's integer values. Returns whether one changed.
+/// Applies `factor` to the topic's integer values. Returns whether any value changed.
 fn scale(table: &mut Table, topic: Topic, factor: impl Fn(i64) -> i64) -> bool {
     let mut differs = false;
     for key in topic.keys() {

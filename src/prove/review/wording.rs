@@ -1,4 +1,4 @@
-//! Describes an assumption, the worse value that was tested, and what happened with it.
+//! Describes a value that the import assumed, the worse value that was tested, and the result of that test.
 
 use super::variants::{other_strategy, races_health_checks};
 use crate::scenario::Scenario;
@@ -62,7 +62,7 @@ pub(super) fn message(assumed: &Assumed, subjects: &[&String], is_benign: bool) 
     }
 }
 
-/// The worse value, as the start of a sentence.
+/// Describes the worse value that was tested in place of an assumed value, as the start of a sentence.
 pub(super) fn condition(plan: &Scenario, assumed: &Assumed, is_benign: bool) -> String {
     match assumed.topic {
         Topic::Strategy => return format!("If the upgrade strategy is `{}`", other_strategy(value(assumed, 0))),

@@ -42,7 +42,8 @@ fn render(found: Found<'_>, origin: Origin<'_>) -> Option<String> {
     report.to_string().ok()
 }
 
-/// A failed case for each finding, a skipped one if it is accepted, and a passed one for each safe workload.
+/// A failed test case for each finding, a skipped case if the finding is accepted, and a passed case for each safe
+/// workload.
 fn workloads(scenario: &str, findings: &[Finding], safe: &[ObjectName]) -> TestSuite {
     let case = |object: &ObjectName, status| {
         let mut case = TestCase::new(object.to_string(), status);

@@ -98,7 +98,7 @@ fn findings(all: &[Finding], tally: Option<String>) -> Vec<String> {
     lines
 }
 
-/// The gaps and assumptions as a list, after an empty line.
+/// The unsimulated input and assumed values as a list, after an empty line.
 fn scope(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let paragraphs = caveats::paragraphs(caveats, verdict);
     let items = paragraphs.iter().map(|(label, paragraph)| format!("- **{label}**: {}", text(paragraph)));
@@ -152,7 +152,8 @@ fn proven(proof: &Proof) -> Vec<String> {
     lines
 }
 
-/// The levels, flaws and residual risks of a proof, after an empty line.
+/// A proof's verdict for each number of faults and its flaws and residual risks (avoidable and unavoidable harm from
+/// faults), after an empty line.
 fn risks(proof: &Proof) -> Vec<String> {
     let item = |label: &str, body: &str| format!("- **{label}**: {}", text(body));
     let mut lines = vec![String::new()];

@@ -37,9 +37,9 @@ pub struct Origin<'a> {
 /// An output format.
 #[derive(Debug)]
 pub struct Format {
-    /// Its name on the command line.
+    /// The format's name on the command line.
     pub name: &'static str,
-    /// The file that it is written to.
+    /// The file that the output is written to.
     pub file: &'static str,
     /// A one-line description.
     pub about: &'static str,

@@ -38,7 +38,7 @@ struct Entry<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Level {
     Error,
-    /// A residual risk, which does not refute the plan.
+    /// Harm from a fault that no upgrade plan avoids (a residual risk). It does not refute the plan.
     Note,
     Accepted,
 }

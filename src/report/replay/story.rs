@@ -33,7 +33,7 @@ pub(super) struct Story {
     reasons: Vec<Reason>,
     findings: Vec<findings::Row>,
     safe: Vec<findings::Object>,
-    /// The gaps and assumptions that limit the verdict.
+    /// The unsimulated input and assumed values that limit the verdict.
     scope: Vec<String>,
     next: Vec<String>,
     tables: Vec<Table>,
