@@ -298,7 +298,7 @@ impl NodeObject {
         }
     }
 
-    /// A kubelet creates it, or takes over the one that is there.
+    /// Records a kubelet's registration, which creates the Node object or reuses an existing one.
     fn register(&mut self, version: Version, now: Time) {
         if !self.exists {
             *self = NodeObject { exists: true, ready_since: now, ..NodeObject::unregistered() };

@@ -204,7 +204,7 @@ impl Etcd {
         me.runs() && self.linked_to(from, to) && !me.removed && !sender.removed
     }
 
-    /// Word of a newer term arrives.
+    /// Handles a message with a newer term by making member `to` a follower.
     pub(super) fn higher(&mut self, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let me = &self.members[to];
         if me.runs() && me.linked && !me.removed && term > me.hard.term {

@@ -154,7 +154,7 @@ impl Log {
         }
     }
 
-    /// What a crash leaves: the disk.
+    /// Drops the entries that are not on disk at `now`, as a crash does.
     pub(super) fn crash(&mut self, now: Time) {
         self.truncate(self.durable(now));
         self.writes.clear();
@@ -168,7 +168,7 @@ impl Log {
         next.iter().flatten().fold(shorter, |limit, run| limit.min(run.first - 1))
     }
 
-    /// Takes over the other log up to `upto`; what contradicts it goes. Returns whether anything was new.
+    /// Copies `other` up to `upto`, replacing conflicting entries. Returns whether any entry was new.
     pub(super) fn adopt(&mut self, other: &Log, upto: Index, now: Time, durable: Time) -> bool {
         let same = self.common(other);
         if same >= upto {

@@ -367,7 +367,7 @@ impl Etcd {
         self.members.iter().map(move |member| (member.hard.term.into(), member.log.arrived(now)))
     }
 
-    /// Voters that make a majority of the group as this member knows it. Members that do not run count.
+    /// Returns the quorum size of the configuration that this member knows. Stopped voters count too.
     fn quorum(&self, member: usize) -> usize {
         self.config(member).size() / 2 + 1
     }
@@ -407,13 +407,13 @@ impl Etcd {
         })
     }
 
-    /// Whether a member leads a majority that hears it, and has an entry of its own term committed.
+    /// Returns whether the member is a leader that a quorum follows and that has committed an entry of its own term.
     fn carries(&self, leader: usize) -> bool {
         let Some(leading) = &self.members[leader].leading else { return false };
         self.members[leader].commit >= leading.first && self.heard(leader) >= self.quorum(leader)
     }
 
-    /// The leader that this member is, or hears.
+    /// Returns the member itself if it is the leader, or else the leader whose heartbeats it receives.
     fn leader_of(&self, member: usize) -> Option<usize> {
         if self.members[member].leads() {
             return Some(member);

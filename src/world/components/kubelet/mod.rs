@@ -340,7 +340,7 @@ impl Kubelets {
         }
     }
 
-    /// A pod's worker has finished what its stage was about.
+    /// Advances a pod worker whose current stage has ended, unless the event's `generation` is outdated.
     fn worker_acts(&mut self, pod: PodId, generation: u32, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod).filter(|worker| worker.generation == generation) else {
             return;

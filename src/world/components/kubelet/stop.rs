@@ -168,7 +168,7 @@ impl Kubelets {
         self.terminate(pod, worker.grace().saturating_sub(used).max(MIN_GRACE), ctx);
     }
 
-    /// SIGTERM, and SIGKILL after `left`.
+    /// Sends SIGTERM to the container and schedules SIGKILL for after the remaining grace period `left`.
     fn terminate(&mut self, pod: PodId, left: Span, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.mark = ctx.now + left;
