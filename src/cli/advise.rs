@@ -81,7 +81,8 @@ struct Answer<'a> {
     patch: Option<&'a Delivery<'a>>,
 }
 
-/// Writes the files and prints the result. Its verdict is that of the written patch, or else that of all changes.
+/// Writes the files and prints the result. The verdict is for the written patch, or else for the scenario with all
+/// suggested changes.
 fn deliver(
     args: &Args,
     asked: &Advise,

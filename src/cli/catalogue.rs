@@ -167,7 +167,7 @@ fn note_alias(term: &str, name: &str, terminal: &Terminal) {
     }
 }
 
-/// Prints a page of the guide, or the list of them.
+/// Prints a page of the guide, or the list of pages.
 pub(crate) fn guide(page: Option<&str>, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let names: Vec<&str> = guide::PAGES.iter().map(|page| page.name).collect();
     let text = match page {

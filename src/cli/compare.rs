@@ -212,14 +212,14 @@ fn is_strategy_setting(setting: &str) -> bool {
 
 fn from_shards(shards: &Joined<Drawn>) -> Result<Input, Failure> {
     let (base, plans) = shards.plans()?;
-    // Shards of earlier releases have no grid, but the stored request always lists the variant names.
+    // Shards of earlier releases have no grid, but their stored command options always list the variant names.
     let question: serde_json::Value = serde_json::from_str(shards.question()).unwrap_or_default();
     let name = |index: usize| question["plans"][index][0].as_str().unwrap_or_default().to_owned();
     let variants = plans.iter().enumerate().map(|(index, plan)| Variant { name: name(index), plan: plan.clone() });
     Ok(Input { base, grid: shards.grid().cloned().unwrap_or_default(), variants: variants.collect() })
 }
 
-/// Writes the files. `result.json` comes last, so that it exists only if all others do.
+/// Writes the files. `result.json` comes last, so that it exists only if all other files do.
 fn write(folder: &RunFolder, found: &Comparison, asked: &Compare) -> Result<(), Failure> {
     let defect = |error: DrawError| Failure::Internal { message: error.to_string(), seed: None };
     let chart = |name: &str, svg: Result<String, DrawError>, png: Result<Vec<u8>, DrawError>| {

@@ -44,7 +44,7 @@ pub(crate) fn fidelity(args: &Args, asked: &Fidelity, terminal: &mut Terminal) -
     let told = |done, of| progress.set(done, of);
     let stop = Some(terminal.interrupt().flag());
     let work = Work { seeds: asked.seeds, jobs, progress: &told, stop };
-    // Include the built-in public cases only when neither `--measured` nor `--only` is given.
+    // Include the built-in published reports only when neither `--measured` nor `--only` is given.
     let public = asked.measured.is_empty() && asked.only.is_none();
     let found = fidelity::compare(&cases, public, work).map_err(failure)?;
     drop(progress);
@@ -104,7 +104,7 @@ fn failure(failed: Failed) -> Failure {
     }
 }
 
-/// Writes the charts and reports. `result.json` comes last, so that it exists only if all others do.
+/// Writes the charts and reports. `result.json` comes last, so that it exists only if all other files do.
 fn keep(folder: &RunFolder, found: &Found) -> Result<(), Failure> {
     let defect = |error: fidelity_plot::DrawError| Failure::Internal { message: error.to_string(), seed: None };
     for family in &found.families {

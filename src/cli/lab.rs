@@ -102,7 +102,7 @@ fn hint(desk: &Desk, form: Form, terminal: &mut Terminal) -> Result<(), Failure>
     RunFolder::existing(&desk.dir).write(HINTS, format!("{}\n", next + 1).as_bytes())
 }
 
-/// Tests and prints the reference solutions. Exits 1 if any of them fails.
+/// Tests and prints the reference solutions. Exits 1 if any solution fails.
 fn answers(number: Option<usize>, form: Form, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let labs = match number {
         Some(number) => vec![find(number)?],

@@ -40,7 +40,7 @@ pub(crate) fn merge(args: &Args, asked: &Merge, terminal: &mut Terminal) -> Resu
     }
 }
 
-/// If any shards are missing, an error message that lists them and gives the command to run the first.
+/// If any shards are missing, an error message that lists them and gives the command to run the first missing shard.
 fn missing(parts: &[Found]) -> Option<String> {
     let first = parts.first()?;
     let there: BTreeSet<u32> = parts.iter().map(|part| part.note.part).collect();

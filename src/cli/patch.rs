@@ -61,7 +61,7 @@ pub(crate) fn verify(
     patch.verify(&patched, seeds, work).map_err(failure)
 }
 
-/// Creates `folder` with all the files, or leaves no trace of it.
+/// Creates `folder` with all the files, or creates nothing if a write fails.
 pub(crate) fn write(folder: &Path, files: &[(String, String)]) -> Result<(), Failure> {
     let (Some(parent), Some(name)) = (folder.parent(), folder.file_name()) else {
         return Err(Failure::output(folder, &"the path does not end in a directory name"));

@@ -137,7 +137,7 @@ pub(super) fn fault_kinds(names: &[String]) -> Result<Vec<&'static FaultEntry>, 
     ask::kinds(names).map_err(|error| unknown_name(&error, error.nearest, "faults"))
 }
 
-/// Resolves the names of `--invariants`. `None` if there are none, which stands for those of the objective.
+/// Resolves the names of `--invariants`. `None` if no name is given, which selects the objective's invariants.
 pub(super) fn invariants(names: &[String]) -> Result<Option<Vec<&'static str>>, Failure> {
     let laws = ask::laws(names).map_err(|error| unknown_name(&error, error.nearest, "invariants"))?;
     Ok((!laws.is_empty()).then_some(laws))
@@ -259,7 +259,8 @@ fn again(plan: &[String], asked: &Prove) -> Vec<String> {
     words
 }
 
-/// Writes the counterexample, report and charts. `result.json` comes last, so that it exists only if all others do.
+/// Writes the counterexample, report and charts. `result.json` comes last, so that it exists only if all other files
+/// do.
 fn keep(folder: &RunFolder, proof: &Proof, style: &Style) -> Result<(), Failure> {
     if let Some(found) = &proof.counterexample {
         folder.write(COUNTEREXAMPLE, found.scenario.as_bytes())?;

@@ -95,7 +95,7 @@ pub(crate) fn failure(error: &sim::InternalError, seed: u64) -> Failure {
     }
 }
 
-/// Writes the scenario, report and timeline. `result.json` comes last, so that it exists only if all others do.
+/// Writes the scenario, report and timeline. `result.json` comes last, so that it exists only if all other files do.
 fn keep(folder: &RunFolder, finished: &sim::Finished, document: &str) -> Result<(), Failure> {
     folder.write(plan::KEPT, document.as_bytes())?;
     let (outcome, trace) = (&finished.outcome, finished.trace.as_ref());

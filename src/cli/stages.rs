@@ -9,8 +9,8 @@ use super::progress::Told;
 
 /// Computes the progress totals for the stages of a proof.
 pub(crate) struct Stages {
-    /// The number of seeds that decide a sampling stage if none fails. 0 (unknown) with `--faults-per-hour`, which also
-    /// counts failing runs.
+    /// The number of seeds that decide a sampling stage if no run fails. 0 (unknown) with `--faults-per-hour`, which
+    /// also counts failing runs.
     enough: u64,
 }
 

@@ -47,7 +47,8 @@ const NEVER: i64 = i64::MAX / 4;
 /// One measured value of a metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Measured {
-    /// The repetition's index across all experiments. Values from the same repetition are correlated.
+    /// The index, across all experiments, of the real-cluster run that gave this value. Values from one run are
+    /// correlated.
     pub repetition: usize,
     /// Whether the measurement host's load was low enough for the value to be tested.
     pub judged: bool,
@@ -182,7 +183,7 @@ fn coverages(samples: &[Sample]) -> Vec<Coverage> {
 
 fn of_rows(samples: &[Sample], aspect: Option<Aspect>, percent: u32, share: Ratio) -> Option<Coverage> {
     let repetitions = samples.iter().flat_map(|sample| &sample.measured).map(|value| value.repetition + 1).max()?;
-    // For each repetition, whether each value is inside the interval: exactly, and allowing for the resolution.
+    // For each measured run, whether each value is inside the interval: exactly, and allowing for the resolution.
     let mut placed = vec![(Vec::new(), Vec::new()); repetitions];
     for sample in samples.iter().filter(|sample| aspect.is_none_or(|aspect| sample.aspect == aspect)) {
         let mut simulated: Vec<i64> = sample.simulated.iter().map(|value| ranked(*value)).collect();

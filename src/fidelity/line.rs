@@ -5,11 +5,11 @@ use std::fmt;
 
 use serde_json::{Map, Value};
 
-/// Highest load average of the measurement host at which a measurement is tested; the others are only shown. The host
-/// has two cores, and the cluster slowed down from about three runnable processes per core.
+/// Highest load average of the measurement host at which a measurement is tested; measurements above it are only shown.
+/// The host has two cores, and the cluster slowed down from about three runnable processes per core.
 pub const LOAD_MAX: f64 = 6.0;
 
-/// One line of a measurement file: one repetition of an experiment.
+/// One line of a measurement file: one run of an experiment on a real cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Line {
     /// File and line number, `rollout.jsonl:3`.
@@ -18,7 +18,7 @@ pub struct Line {
     pub experiment: String,
     /// The experiment's parameters, including `version` if the line has one.
     pub params: BTreeMap<String, Value>,
-    /// The repetition number.
+    /// The number of this run among the repeated runs of the same experiment.
     pub rep: u64,
     /// The load average of the measurement host, if it was recorded.
     pub load: Option<f64>,

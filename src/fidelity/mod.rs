@@ -44,7 +44,7 @@ pub static MEASURED: [(&str, &str); 7] = [
     ("upgradeworkers.jsonl", include_str!("../../tests/measured/upgradeworkers.jsonl")),
 ];
 
-/// One configuration of an experiment, with its measured repetitions.
+/// One configuration of an experiment, with its repeated measurements on a real cluster.
 pub struct Case {
     experiment: &'static Experiment,
     params: String,
@@ -54,7 +54,7 @@ pub struct Case {
 }
 
 /// Groups measurements by experiment and resulting scenario, and extracts their metrics. Lines that differ only in
-/// parameters with no effect on the scenario count as repetitions of one case.
+/// parameters with no effect on the scenario count as repeated runs of one configuration (a case).
 ///
 /// # Errors
 /// Returns an error for every line whose experiment, parameters or result is invalid or unknown.
@@ -89,7 +89,7 @@ fn sorted(lines: Vec<Line>) -> (Vec<Case>, Vec<Refused>) {
             Err(why) => refused.push(why),
         }
     }
-    // Sort by version. Measurements of the 1.20.2 cluster have none, so they come first.
+    // Sort by version. Measurements of the 1.20.2 cluster name no version, so they come first.
     let key = |case: &Case| (case.lines[0].params.get("version").map(ToString::to_string), case.params.clone());
     let mut cases: Vec<(usize, Case)> = found.into_iter().map(|((place, _), case)| (place, case)).collect();
     cases.sort_by_cached_key(|(place, case)| (*place, key(case)));
@@ -143,7 +143,8 @@ fn case_of(line: &Line) -> Result<(usize, &'static Experiment, Plan, Rows), Refu
     }
 }
 
-/// Simulates every case and tests all its metrics. With `public`, also runs the [public cases](public).
+/// Simulates every experiment configuration and tests all its metrics. With `public`, also reproduces the [published
+/// reports](public) from other clusters.
 ///
 /// # Errors
 /// Fails if a scenario is invalid, a run hits an internal error or is stopped, or the threads cannot be started.
@@ -155,7 +156,8 @@ pub fn compare(cases: &[Case], public: bool, work: Work<'_>) -> Result<Fidelity,
     Ok(told(cases, &samples, judgement, work.seeds, public_cases))
 }
 
-/// Pairs the measured and simulated values of each of a case's metrics, in the simulation's order of metrics.
+/// Pairs the measured and simulated values of each metric of an experiment configuration, in the simulation's order of
+/// metrics.
 fn samples_of(case: &Case, simulated: &[Rows], first_repetition: usize) -> Vec<Sample> {
     let mut names: Vec<&row::Row> = Vec::new();
     let mut seen = std::collections::BTreeSet::new();
@@ -193,7 +195,8 @@ fn samples_of(case: &Case, simulated: &[Rows], first_repetition: usize) -> Vec<S
     names.into_iter().map(sample).filter(|sample| !sample.measured.is_empty()).collect()
 }
 
-/// Returns the longest measured duration of the experiment's action or of any of its steps, among tested repetitions.
+/// Returns the longest measured duration of the experiment's action or of any of its steps, among the measured runs
+/// that are tested.
 fn length_of_act(case: &Case) -> Option<f64> {
     let judged = case.lines.iter().zip(&case.measured).filter(|(line, _)| line.is_judged());
     let of_course = |row: &&row::Row| row.aspect == row::Aspect::Course && row.unit == row::Unit::Seconds;
@@ -272,8 +275,8 @@ fn repetition(line: &Line) -> Repetition {
     Repetition { rep: line.rep, place: line.place.clone(), load: line.load, judged: line.is_judged() }
 }
 
-/// Returns the worse of `worst` and this metric. Location failures rank worst, by smallest p-value, then width
-/// failures.
+/// Keeps the worst-fitting metric: this one, or `worst` so far. Metrics that differ from the measurements rank worst,
+/// by smallest p-value, then those that vary too widely.
 fn worse(worst: Option<(f64, String)>, case: &Case, row: &Figure) -> Option<(f64, String)> {
     let (rank, what) = match row.verdict {
         Verdict::Off => (row.p.unwrap_or(1.0), "differs significantly between simulation and measurement"),

@@ -4,7 +4,7 @@ use serde::{Serialize, Serializer};
 
 use super::row::{Aspect, Unit};
 
-/// The complete result of validating the simulator against measurements and public cases.
+/// The complete result of validating the simulator against measurements and published reports.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Fidelity {
     /// The version of this JSON format.
@@ -13,7 +13,8 @@ pub struct Fidelity {
     pub model_version: &'static str,
     /// The number of seeds simulated for each configuration of each experiment.
     pub seeds: u64,
-    /// Whether at least one metric was tested, and all metrics, coverage tests and public cases passed.
+    /// Whether at least one metric was tested, and all metrics, coverage tests and comparisons with published reports
+    /// passed.
     pub fits: bool,
     /// A one-sentence description of the most important failure, if any.
     pub first: Option<String>,
@@ -74,7 +75,7 @@ pub struct Family {
 pub struct Setting {
     /// The experiment's parameters, formatted on one line.
     pub params: String,
-    /// The measured repetitions of this configuration.
+    /// The repeated real-cluster runs of this configuration.
     pub repetitions: Vec<Repetition>,
     /// The result for each metric.
     pub rows: Vec<Figure>,
@@ -87,16 +88,16 @@ impl Setting {
     }
 }
 
-/// The origin and host load of one measured repetition.
+/// The origin and host load of one run of an experiment on a real cluster.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Repetition {
-    /// The repetition number from the measurement file.
+    /// The run's number among the repeated runs of its experiment, from the measurement file.
     pub rep: u64,
     /// The measurement's file name and line number.
     pub place: String,
     /// The load average of the measurement host, if it was recorded.
     pub load: Option<f64>,
-    /// Whether the host's load was low enough for this repetition to be tested.
+    /// Whether the host's load was low enough for this measured run to be tested.
     pub judged: bool,
 }
 
@@ -110,7 +111,7 @@ pub enum Verdict {
     Off,
     /// The simulated interquartile range exceeds the limit derived from the measurements.
     TooWide,
-    /// Not tested, because no repetition was usable.
+    /// Not tested, because no measured run was usable.
     NotJudged,
     /// Not tested, because the metric was used to calibrate a model parameter.
     Fitted,
@@ -163,7 +164,7 @@ pub struct Coverage {
     pub inside: u64,
     /// The number of measured values inside the interval or within the measurement resolution of it.
     pub near: u64,
-    /// The number of measured values tested: one per repetition.
+    /// The number of measured values tested: one per measured run.
     pub of: u64,
     /// The expected number of values inside the interval if the model is correct.
     pub expected: f64,
@@ -193,9 +194,9 @@ pub struct Judgement {
 /// The result of comparing the simulator with one published report.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PublicCase {
-    /// The case's name.
+    /// The name of the published report.
     pub name: String,
-    /// The behaviour that the source reports.
+    /// The behaviour that the published report describes.
     pub expected: String,
     /// The citation for the reported behaviour.
     pub source: String,

@@ -19,7 +19,7 @@ use crate::observe::trace::{Record, Trace};
 use crate::sim::Outcome;
 use crate::world::messages::fact::{Fact, Loss};
 
-/// Name of the row that counts successful requests.
+/// Name of the metric that counts successful requests.
 const OK_ROW: &str = "ok";
 
 /// The kinds of request failure that the measuring client can distinguish.
@@ -77,7 +77,7 @@ pub(super) struct Load {
     pub(super) sent: u64,
 }
 
-/// The number of requests lost with one kind of failure, and when the first and last were sent.
+/// The number of requests lost with one kind of failure, and when the first and last of these requests were sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct Lost {
     count: u64,
@@ -107,9 +107,9 @@ pub(super) fn measured(load: &Load, rows: &mut Rows) {
     rows.0.retain(|row| row.aspect != Aspect::Losses || row.value.is_none_or(|at| at >= -EARLY));
 }
 
-/// Removes the success and black-hole metrics if stale conntrack entries from the previous repetition may distort them.
-/// This applies to 1.36.2 measurements with a new connection per request and no `ctflush`: even with an effective
-/// preStop hook, they show those stale losses.
+/// Removes the success and black-hole metrics if stale conntrack entries from the previous measured run may distort
+/// these metrics. This applies to 1.36.2 measurements with a new connection per request and no `ctflush`: even with an
+/// effective preStop hook, they show those stale losses.
 pub(super) fn without_leftovers(line: &Line, rows: &mut Rows) {
     let says = |key: &str| line.params.contains_key(key);
     let opens = line.params.get("keepalive") == Some(&Value::Bool(false));

@@ -1,4 +1,4 @@
-//! Metrics, called rows: the named values extracted from one measured repetition or one simulated run.
+//! Metrics, called rows: the named values extracted from one real-cluster run or one simulated run.
 
 use serde::Serialize;
 
@@ -12,8 +12,8 @@ pub enum Unit {
     Seconds,
 }
 
-/// The category of a metric. Metrics in one category of the same repetition are strongly correlated, so the coverage
-/// test uses only one of them.
+/// The category of a metric. Metrics in one category from the same measured run are strongly correlated, so the
+/// coverage test uses only one metric per run and category.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Aspect {
@@ -45,7 +45,7 @@ impl Aspect {
     }
 }
 
-/// One metric from one measured repetition or simulated run.
+/// One metric from one real-cluster run or simulated run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
     /// The metric's name, unique within its experiment.
@@ -58,7 +58,7 @@ pub struct Row {
     pub value: Option<f64>,
 }
 
-/// All metrics from one measured repetition or simulated run.
+/// All metrics from one real-cluster run or simulated run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Rows(pub Vec<Row>);
 
@@ -84,7 +84,7 @@ impl Rows {
 
     /// Appends the median of `lengths` and, if there are several, their maximum. Appends nothing for an empty slice.
     ///
-    /// Durations within one repetition are correlated, so they are not compared individually.
+    /// Durations within one run are correlated, so they are not compared individually.
     pub fn middle_and_most(&mut self, aspect: Aspect, name: &str, lengths: &[f64]) {
         if lengths.is_empty() {
             return;

@@ -1,4 +1,5 @@
-//! Simulates each case with many seeds in parallel. The results are the same as for sequential runs.
+//! Simulates each experiment configuration with many seeds in parallel. The results are the same as for sequential
+//! runs.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +22,7 @@ pub type Progress<'p> = &'p (dyn Fn(u64, u64) + Sync);
 /// Options for running the simulations: seeds, threads, progress reporting and cancellation.
 #[derive(Clone, Copy)]
 pub struct Work<'w> {
-    /// The number of runs per case, with seeds starting at 1.
+    /// The number of runs per experiment configuration, with seeds starting at 1.
     pub seeds: u64,
     /// The number of threads, or 0 for one per CPU core. It does not affect the results.
     pub jobs: usize,
@@ -34,10 +35,11 @@ pub struct Work<'w> {
 /// The reason that the comparison with measurements could not be completed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Failed {
-    /// A case's parameters give an invalid scenario, or a cluster that never becomes healthy.
+    /// An experiment's parameters give an invalid scenario, or a cluster that never becomes healthy.
     #[error("{place}: cannot build a valid scenario from these experiment parameters:\n{why}")]
     NoScenario {
-        /// The file and line of the case's first repetition, or the name of a public case.
+        /// The file and line of the experiment's first measurement, or the name of the published report being
+        /// reproduced.
         place: String,
         /// The reason that the scenario cannot be used.
         why: String,
@@ -45,7 +47,8 @@ pub enum Failed {
     /// A self-check of the simulator failed.
     #[error("{place}: {why}")]
     Broken {
-        /// The file and line of the case's first repetition, or the name of a public case.
+        /// The file and line of the experiment's first measurement, or the name of the published report being
+        /// reproduced.
         place: String,
         /// The simulator's error message.
         why: String,
@@ -65,8 +68,8 @@ pub(super) fn pool(jobs: usize) -> Result<rayon::ThreadPool, Failed> {
     rayon::ThreadPoolBuilder::new().num_threads(jobs).build().map_err(|error| Failed::Threads(error.to_string()))
 }
 
-/// Simulates the cases and returns each one's metrics, with measured and simulated values. Cases with the same scenario
-/// share their runs.
+/// Simulates the experiment configurations and returns the measured and simulated metrics of each. Configurations with
+/// the same scenario share their runs.
 pub(super) fn samples(cases: &[Case], work: Work<'_>) -> Result<Vec<Vec<Sample>>, Failed> {
     let Work { seeds, progress, .. } = work;
     let pool = pool(work.jobs)?;
@@ -115,7 +118,8 @@ fn run(case: &Case, scenario: &Scenario, seed: u64, stop: Option<&AtomicBool>) -
     }
 }
 
-/// Simulates every public case with its own number of seeds, and compares each with its source.
+/// Simulates the scenario of every published report, each with its own number of seeds, and compares the results with
+/// that report.
 pub(super) fn public(work: Work<'_>) -> Result<Vec<Told>, Failed> {
     let pool = pool(work.jobs)?;
     let runs = |case: &PublicCase| case.seeds * case.variants.len() as u64;

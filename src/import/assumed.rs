@@ -34,7 +34,7 @@ impl Entries {
     }
 
     /// Adds a node pool's count and size if they were estimated from pod requests. Values that follow from an instance
-    /// type or from an upgrade tool's defaults are not treated as assumptions.
+    /// type or from an upgrade tool's defaults are not listed as assumed.
     fn add_pool(&mut self, pool: &Table) {
         let estimated = |key, reason| row(pool, key).filter(|row| row.origin == Origin::guess(reason)).map(assignment);
         let name = row(pool, "name").map(|row| row.value.clone());
@@ -55,7 +55,7 @@ impl Entries {
         let mut has_clients = app.has("router");
         for row in app.rows.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
             let Some(path) = row.key.strip_prefix("traffic.") else { continue };
-            // A client group is one inline table, unless a facts file has set some of its keys.
+            // A client group is one inline table, unless the user's facts file has set some of its keys.
             let (group, key) = path.split_once('.').unwrap_or((path, ""));
             let (rps, assumes_connections) = match key {
                 "" => (field(row, "rps"), field(row, "connections").is_none()),
@@ -107,12 +107,12 @@ fn guessed<'t>(table: &'t Table, key: &str) -> Option<&'t Row> {
     row(table, key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
 }
 
-/// Formats a row as `key = value`, with only the last part of a dotted key.
+/// Formats a scenario line as `key = value`, with only the last part of a dotted key.
 fn assignment(row: &Row) -> String {
     format!("{} = {}", row.key.rsplit('.').next().unwrap_or_default(), row.value)
 }
 
-/// Returns the value of `key` in a row's inline table, as TOML.
+/// Returns the value of `key` in the inline table that is the value of a scenario line, as TOML.
 fn field(row: &Row, key: &str) -> Option<String> {
     let mut sources = Sources::new();
     let id = sources.add("row", &format!("row = {}", row.value));

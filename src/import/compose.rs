@@ -39,7 +39,7 @@ pub(super) fn compose(
 ) -> Composed {
     let mut cluster = machines::cluster(objects);
     let (mut apps, mut messages) = workloads::workloads(objects, place);
-    // Collects the unsupported fields and gaps that belong to no workload.
+    // Collects the unsupported fields and other unsimulated input that belong to no workload.
     let mut general = Table { lost: std::mem::take(&mut cluster.lost), ..Table::new("[cluster]") };
     general.gaps = custom::gaps(objects, &apps);
     let operated = operated::operated(objects, &apps);
@@ -101,7 +101,7 @@ pub(super) fn compose(
     Composed { tables, messages, apps: count, machines, workloads, places, names }
 }
 
-/// Returns a warning if there are workloads but none of them has simulated clients.
+/// Returns a warning if there are workloads but no workload has simulated clients.
 fn without_traffic(apps: &[App<'_>]) -> Option<Message> {
     let has_traffic = apps.iter().any(|app| app.table.rows.iter().any(|row| row.key.starts_with("traffic.")));
     let text = "no workload receives traffic from a load balancer, an Ingress or another workload, so the simulation \
@@ -157,7 +157,8 @@ fn addon(app: &mut App<'_>) {
     }
 }
 
-/// Inserts `replicas` at the top of the workload's table. Call it last, because an autoscaler can change the count.
+/// Inserts `replicas` at the top of the workload's table. Call this function last, because an autoscaler can change the
+/// count.
 fn replicas(app: &mut App<'_>) {
     if app.shape == Shape::DaemonSet {
         return;
@@ -232,7 +233,7 @@ fn pool_table(pool: &Pool, inventory: &Inventory, scales: bool) -> Table {
     table
 }
 
-/// Builds the node pool that hosts the simulated in-cluster clients. The upgrade does not touch it.
+/// Builds the node pool that hosts the simulated in-cluster clients. The upgrade does not touch this pool.
 fn clients() -> Table {
     let mut table = Table::new("[[node_pool]]");
     for (key, value, reason) in [

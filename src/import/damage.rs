@@ -167,7 +167,8 @@ fn missing_field(object: &Object<'_>, files: &Files) -> Option<&'static str> {
     if has_pods && containers(object).next().is_none() {
         return Some("containers");
     }
-    // An object can be simulated without the following fields, so their absence matters only as a sign of truncation.
+    // An object can be simulated without the fields checked below, so their absence matters only as a sign of
+    // truncation.
     let last = last_value(at);
     let end = files.open_end(at).filter(|end| end.line <= last.node.line)?;
     if object.kind == Kind::Budget {

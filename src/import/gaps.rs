@@ -14,7 +14,7 @@ use super::objects::{Object, Wanted};
 use super::page::place;
 use super::sheet::{Lost, Table, quoted};
 
-/// The subject of a gap in a Kubernetes object. It determines the prefix of the gap's id.
+/// What a gap (unsimulated input) in a Kubernetes object is about. Determines the prefix of the gap's id.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Topic<'a> {
     /// An unsupported field with this name.
@@ -39,11 +39,11 @@ pub(super) struct Gap<L = Spot> {
     pub(super) location: L,
 }
 
-/// A gap whose location is formatted for output.
+/// A gap (unsimulated input) whose location is formatted for output.
 pub(super) type Reported = Gap<Option<String>>;
 
 impl Gap {
-    /// Creates a gap located at the start of `object`.
+    /// Creates a gap (unsimulated input) located at the start of `object`.
     pub(super) fn of(topic: Topic<'_>, object: &Object<'_>, message: String, fix: &str) -> Gap {
         let name = if object.kind == Kind::Node {
             "nodes".to_owned()
@@ -61,19 +61,19 @@ impl Gap {
         Gap { id: shell_safe(&id), message, fix: fix.to_owned(), location: object.at.spot() }
     }
 
-    /// Creates a gap for an unsupported upgrade setting of a node pool.
+    /// Creates a gap (unsimulated input) for an unsupported upgrade setting of a node pool.
     pub(super) fn of_pool(pool: &str, lost: &Lost, fix: &str) -> Gap {
         let id = shell_safe(&format!("pool:{pool}:{}", lost.field.replace(' ', "-")));
         Gap { id, message: lost.reason.clone(), fix: fix.to_owned(), location: lost.spot }
     }
 
-    /// Replaces the gap's location, to point at a field instead of the start of its object.
+    /// Replaces the reported location, to point at a field instead of the start of its object.
     pub(super) fn at(self, location: Spot) -> Gap {
         Gap { location, ..self }
     }
 }
 
-/// Returns the prefix of the gap id if the warning is also reported as a gap.
+/// Returns the prefix of the gap's id if the warning is also reported as a gap (unsimulated input).
 pub(super) fn topic_of(message: &Message) -> Option<&'static str> {
     match message.code {
         code::NOT_RENDERED => Some("unrendered"),
@@ -102,7 +102,8 @@ fn without_position(place: &str) -> &str {
     }
 }
 
-/// Returns the gaps of all warnings and tables, ordered by id. Gaps that share an id are merged into the first.
+/// Returns the gaps (unsimulated input) of all warnings and tables, ordered by id. Gaps that share an id are merged
+/// into the first.
 pub(super) fn collect(messages: &[Message], tables: &[Table], names: &[String], wanted: &Wanted) -> Vec<Reported> {
     // `--selector` leaves out workloads on purpose, but keeps their Services.
     let is_wanted = |gap: &&Gap| wanted.selector.is_none() || !gap.id.starts_with(NO_PODS);
@@ -119,7 +120,7 @@ pub(super) fn collect(messages: &[Message], tables: &[Table], names: &[String], 
     by_id.into_values().map(merged).collect()
 }
 
-/// Renders the gaps as `[[gap]]` tables in TOML.
+/// Renders the unsimulated input as `[[gap]]` tables in TOML.
 pub(super) fn toml(gaps: &[Reported]) -> String {
     let mut text = String::new();
     for Gap { id, message, fix, location } in gaps {

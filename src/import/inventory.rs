@@ -23,7 +23,7 @@ pub(super) struct Inventory {
     pub(super) names: BTreeSet<String>,
     /// Every taint that prevents pods from being scheduled on some node.
     pub(super) taints: BTreeSet<Taint>,
-    /// The label keys that some workload's constraints refer to. Only these are written to the scenario.
+    /// The label keys that some workload's constraints refer to. Only these labels are written to the scenario.
     used_keys: BTreeSet<String>,
     pools: Vec<PoolTraits>,
     /// The control plane's version before the upgrade.

@@ -117,7 +117,7 @@ impl Kind {
         }
     }
 
-    /// Whether objects of this kind define pods or nodes, so that one of them is enough to build a scenario.
+    /// Whether objects of this kind define pods or nodes, so that one such object is enough to build a scenario.
     pub(super) const fn is_told(self) -> bool {
         match self {
             Kind::Deployment
@@ -221,7 +221,8 @@ pub(super) fn is_installer(group: &str, kind: &str) -> bool {
     )
 }
 
-/// The kinds that cannot change the outcome of an upgrade: an API group, and its kinds or `*` for all of them.
+/// The kinds that cannot change the outcome of an upgrade: an API group, and its kinds or `*` for every kind in the
+/// group.
 const IRRELEVANT: [(&str, &str); 34] = [
     // Identity, secrets and access control.
     ("", "Secret ServiceAccount"),

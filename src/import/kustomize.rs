@@ -27,9 +27,9 @@ pub(super) struct Kustomization {
     file: PathBuf,
     resources: Vec<PathBuf>,
     patches: Vec<PathBuf>,
-    /// Whether it has no field that changes or generates objects.
+    /// Whether the kustomization has no field that changes or generates objects.
     only_lists_resources: bool,
-    /// Whether `advise --patch` wrote it.
+    /// Whether `advise --patch` wrote the kustomization.
     is_advice: bool,
     /// The warning to report if the kustomization needs `kustomize build`.
     warning: Message,
@@ -84,7 +84,7 @@ pub(super) enum Role {
     Standalone,
     /// The file belongs to a directory whose objects an unbuilt kustomization may rename or change.
     Overlaid {
-        /// The innermost directory of that kind that contains the file.
+        /// The innermost directory that contains the file and has an unbuilt kustomization.
         folder: PathBuf,
         /// Whether a kustomization lists the file as a resource, so that it cannot be a patch.
         is_resource: bool,

@@ -80,7 +80,8 @@ impl fmt::Display for Message {
     }
 }
 
-/// Like [`grouped`], but keeps one message for each unrendered input, because each is a separate gap in the verdict.
+/// Like [`grouped`], but keeps one message for each unrendered input, because the verdict lists each separately as not
+/// simulated.
 pub(super) fn grouped_except_unrendered(messages: Vec<Message>) -> Vec<Message> {
     let (mut unrendered, others): (Vec<_>, Vec<_>) =
         messages.into_iter().partition(|message| message.code == code::NOT_RENDERED);

@@ -56,7 +56,8 @@ fn push(text: &mut String, row: &Row, names: &[String]) {
     };
 }
 
-/// The value of a row as TOML. Small amounts of CPU and memory get a unit, without which a scenario warns about them.
+/// The value of a scenario line as TOML. Small amounts of CPU and memory get a unit, without which a scenario gets a
+/// warning.
 fn written_value(row: &Row) -> String {
     let unit = match row.key.rsplit('.').next() {
         Some("cpu") => "m",

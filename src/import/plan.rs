@@ -83,7 +83,7 @@ pub(super) fn versions(table: &mut Table, cluster: &Cluster, plan: &Plan<'_>) {
 /// The strategy for input that names no provider and no upgrade tool.
 const FALLBACK: &str = "eks-managed";
 
-/// Builds the `[strategy]` table, and adds rows to the node pools that have their own upgrade tool or settings.
+/// Builds the `[strategy]` table, and adds settings to the node pools that have their own upgrade tool or settings.
 pub(super) fn strategy(cluster: &mut Cluster, plan: &Plan<'_>) -> Table {
     let mut table = Table::new("[strategy]");
     let found = cluster.strategy.clone().unwrap_or_else(|| {

@@ -17,8 +17,8 @@ pub(super) struct Tools<'o> {
     pub(super) chosen: &'o str,
 }
 
-/// Adds each node pool's upgrade settings to its `rows`. A setting that is the same in all pools that use the cluster's
-/// upgrade tool goes to the `strategy` table instead.
+/// Adds each node pool's upgrade settings to the pool's TOML lines (`rows`). A setting that is the same in all pools
+/// that use the cluster's upgrade tool goes to the `strategy` table instead.
 pub(super) fn assign(pools: &mut [Pool], tools: Tools<'_>, strategy: &mut Table) {
     let mut followers: Vec<(&mut Pool, Vec<Row>)> = Vec::new();
     for pool in pools {
@@ -50,8 +50,8 @@ fn nested(row: Row) -> Row {
     Row { key: format!("strategy.{}", row.key), ..row }
 }
 
-/// Returns the node pool's upgrade tool if it differs from the cluster's. If the two cannot be simulated together,
-/// records a gap and returns `None`.
+/// Returns the node pool's upgrade tool if it differs from the cluster's. If the two tools cannot be simulated
+/// together, reports the pool's tool as not simulated and returns `None`.
 fn own_tool(pool: &mut Pool, tools: Tools<'_>) -> Option<&'static str> {
     let is_era_of_kops = |name: &str| name.starts_with("kops") && are_related(name, tools.detected);
     let own = pool.tool_name().filter(|own| *own != tools.detected && *own != tools.chosen && !is_era_of_kops(own))?;

@@ -60,7 +60,7 @@ pub(super) fn run(command: &mut Command, limit: Duration, stop: &AtomicBool) -> 
     })?;
     let output = collect(&mut child, limit, stop);
     if output.is_err() {
-        // Both calls fail only if the program has already exited.
+        // Killing and waiting fail only if the program has already exited.
         let _ = child.kill();
         let _ = child.wait();
     }
@@ -85,7 +85,8 @@ fn collect(child: &mut Child, limit: Duration, stop: &AtomicBool) -> Result<Outp
     Ok(Output { succeeded: child.wait().map_err(RunError::Io)?.success(), stdout, stderr })
 }
 
-/// Reads a pipe to its end on a new thread. stdout and stderr need one each: a program blocks when either is full.
+/// Reads a pipe to its end on a new thread. stdout and stderr need a thread each: a program blocks when either pipe is
+/// full.
 fn read_in_background(pipe: Option<impl Read + Send + 'static>) -> Receiver<io::Result<Vec<u8>>> {
     let (sender, receiver) = channel();
     if let Some(pipe) = pipe {

@@ -9,7 +9,7 @@ pub(super) const USUAL: (u32, u32) = (3_900, 14_000);
 /// The zone count of an assumed node pool, and the minimum of an estimated node count. An estimate for a regional
 /// cluster.
 pub(super) const ASSUMED_ZONES: u32 = 3;
-/// The reasons that mark a node size and a node count as estimated from the pods' requests.
+/// The texts of the scenario comments that mark a node size and a node count as estimated from the pods' requests.
 pub(super) const ESTIMATED_SIZE: &str = "node size not found in the input; sized to fit the largest pods";
 pub(super) const ESTIMATED_COUNT: &str = "node count not found in the input; enough for all pods plus 50% headroom";
 

@@ -5,7 +5,7 @@ pub use crate::config::selector::Selector;
 use crate::config::selector::{Rule, Test};
 
 impl Selector {
-    /// Reads a LabelSelector with `matchLabels` and `matchExpressions`. An empty one matches everything.
+    /// Reads a LabelSelector with `matchLabels` and `matchExpressions`. An empty selector matches everything.
     pub(super) fn of(at: At<'_>) -> Selector {
         let mut selector = Selector::plain(at.key("matchLabels"));
         selector.expressions(at.list("matchExpressions"));

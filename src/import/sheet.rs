@@ -1,4 +1,5 @@
-//! The in-memory form of the scenario being built: TOML tables, their rows, and the origin of each value.
+//! The in-memory form of the scenario being built: TOML tables, their `key = value` lines, and the origin of each
+//! value.
 
 use std::fmt::Display;
 
@@ -25,7 +26,7 @@ impl Origin {
     }
 }
 
-/// A value together with its origin.
+/// A value together with its source: read from the input, assumed, or set by an option.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Known<T> {
     pub(super) value: T,
@@ -71,7 +72,7 @@ pub(super) struct Table {
     pub(super) object: Option<String>,
     pub(super) rows: Vec<Row>,
     pub(super) lost: Vec<Lost>,
-    /// Unsupported input that, unlike `lost`, could hide a violation. Written at the end of the scenario.
+    /// Unsimulated input that, unlike the fields in `lost`, could hide a violation. Written at the end of the scenario.
     pub(super) gaps: Vec<Gap>,
     /// An explanation and a suggested TOML line, both written as comments.
     pub(super) hint: Option<(String, String)>,
@@ -82,22 +83,22 @@ impl Table {
         Table { header: header.into(), ..Table::default() }
     }
 
-    /// Appends a row. `value` must format as valid TOML.
+    /// Appends a `key = value` line. `value` must format as valid TOML.
     pub(super) fn row(&mut self, key: &str, value: impl Display, origin: Origin) {
         self.rows.push(Row { key: key.to_owned(), value: value.to_string(), origin });
     }
 
-    /// Appends a row whose value was read from the input at `spot`.
+    /// Appends a `key = value` line whose value was read from the input at `spot`.
     pub(super) fn taken(&mut self, key: &str, value: impl Display, spot: Spot) {
         self.row(key, value, Origin::Taken(spot));
     }
 
-    /// Appends a row whose value is assumed for `reason`.
+    /// Appends a `key = value` line whose value is assumed for `reason`.
     pub(super) fn guessed(&mut self, key: &str, value: impl Display, reason: impl Into<String>) {
         self.row(key, value, Origin::guess(reason));
     }
 
-    /// Appends a row for a number that already has an origin.
+    /// Appends a `key = value` line for a number whose source is already recorded.
     pub(super) fn known(&mut self, key: &str, known: &Known<u32>) {
         self.row(key, known.value, known.origin.clone());
     }
@@ -107,7 +108,7 @@ impl Table {
         self.lost.push(Lost { field: field.to_owned(), reason: reason.into(), spot });
     }
 
-    /// Whether the table has a row with this key.
+    /// Whether the table sets this key.
     pub(super) fn has(&self, key: &str) -> bool {
         self.rows.iter().any(|row| row.key == key)
     }

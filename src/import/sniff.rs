@@ -1,4 +1,4 @@
-//! Tells manifests from a scenario file by their contents, because the same argument accepts both.
+//! Tells manifests from a scenario file by their contents, because the same argument accepts either kind of file.
 
 use crate::config::utf16;
 
@@ -28,8 +28,8 @@ pub fn is_manifests(bytes: &[u8]) -> bool {
     false
 }
 
-/// Whether the bytes contain both a type field such as `apiVersion` and a `metadata` field. A stream without both in
-/// its first megabytes is unlikely to contain Kubernetes objects.
+/// Whether the bytes contain both a type field such as `apiVersion` and a `metadata` field. A stream without these two
+/// fields in its first megabytes is unlikely to contain Kubernetes objects.
 pub fn names_a_kind(bytes: &[u8]) -> bool {
     const KIND: [&[u8]; 4] = [b"apiVersion", b"\"kind\"", b"a\0p\0i\0V\0", b"\"Items\""];
     const DATA: [&[u8]; 3] = [b"metadata", b"m\0e\0t\0a\0d\0", b"\"ObjectMeta\""];
@@ -39,7 +39,7 @@ pub fn names_a_kind(bytes: &[u8]) -> bool {
 
 /// Whether text that does not parse was meant to be a manifest, as opposed to another tool's YAML or JSON.
 pub(super) fn looks_like_manifest(text: &str) -> bool {
-    // Azure templates and Grafana have an `apiVersion` too, but theirs start with a digit.
+    // Azure templates and Grafana have an `apiVersion` too, but their values start with a digit.
     let has_api = values_of(text, "apiVersion").any(|value| !value.starts_with(|c: char| c.is_ascii_digit()));
     let has = |key: &str| values_of(text, key).next().is_some();
     let mut code = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));

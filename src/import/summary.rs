@@ -95,12 +95,12 @@ pub(super) fn imported(
 }
 
 impl Imported {
-    /// The messages that the scenario does not repeat as a gap.
+    /// The messages that the scenario does not repeat in a `[[gap]]` table of unsimulated input.
     pub fn warnings(&self) -> impl Iterator<Item = &Message> {
         self.messages.iter().filter(|message| gaps::topic_of(message).is_none())
     }
 
-    /// Summarizes the counts of objects, workloads, nodes, values and gaps in one line.
+    /// Summarizes the counts of objects, workloads, nodes, values and gaps (unsimulated input) in one line.
     pub fn line(&self) -> String {
         let Counts { taken, guessed, lost } = self.counts;
         let many = |count: usize, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
@@ -125,7 +125,7 @@ impl Imported {
         )
     }
 
-    /// Returns a line for each kind of object and each gap, followed by [`Imported::line`].
+    /// Returns a line for each kind of object and each gap (unsimulated input), followed by [`Imported::line`].
     pub fn summary(&self) -> String {
         let widest = self.kinds.iter().map(|(word, ..)| word.len()).max().unwrap_or_default().min(40);
         let mut text = String::new();
@@ -144,7 +144,8 @@ impl Imported {
         text + &self.line()
     }
 
-    /// Returns the result as JSON: the scenario, each value with its origin, gaps, counts by kind and messages.
+    /// Returns the result as JSON: the scenario, each value with its origin, unsimulated input, counts by kind and
+    /// messages.
     pub fn json(&self) -> serde_json::Value {
         let mut values = Vec::new();
         let mut lost = Vec::new();

@@ -1,4 +1,5 @@
-//! Recognizes Terraform and OpenTofu files that describe a cluster. The import cannot read them, so each is a gap.
+//! Recognizes Terraform and OpenTofu files that describe a cluster. The import cannot read them, so each is reported as
+//! not simulated.
 
 use std::path::Path;
 

@@ -93,7 +93,7 @@ pub(super) fn gitops_resource(document: &Node, place: &str) -> Option<Message> {
 
 /// Whether a template action explains a syntax error in the line that starts at byte `line_start`.
 ///
-/// Braces elsewhere prove nothing: rendered manifests contain them in alert rules and other embedded files.
+/// Braces elsewhere prove nothing: rendered manifests contain braces in alert rules and other embedded files.
 pub(super) fn is_template(text: &str, line_start: usize) -> bool {
     let line = text[line_start..].lines().next().unwrap_or_default();
     // The parser notices an action on a line of its own only at the next key.

@@ -1,4 +1,4 @@
-//! Lists a directory tree before any file is opened, so that one that is too large or too deep is rejected early.
+//! Lists a directory tree before any file is opened, so that a tree that is too large or too deep is rejected early.
 
 use std::fs;
 use std::io;
@@ -18,7 +18,7 @@ pub const MAX_LEVELS: usize = 32;
 /// A file to read or a problem to report, found while listing a directory.
 #[derive(Debug)]
 pub(super) enum Entry {
-    /// A regular file whose name says YAML, JSON, a template of either, or Terraform, with its size.
+    /// A regular file whose name says YAML, JSON, a YAML or JSON template, or Terraform, with its size.
     File(PathBuf, u64),
     /// The directory of a Helm chart, whose files are templates.
     Chart(PathBuf),

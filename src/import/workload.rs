@@ -23,9 +23,9 @@ pub struct Workload {
     pub hook: bool,
     /// The first port that the container declares, if any.
     pub port: Option<String>,
-    /// The labels of its pods.
+    /// The labels of the workload's pods.
     pub labels: Vec<(String, String)>,
-    /// `apiVersion` and name of the PodDisruptionBudget that selects its pods and no others.
+    /// `apiVersion` and name of the PodDisruptionBudget that selects the workload's pods and no others.
     pub budget: Option<(String, String)>,
 }
 

@@ -22,7 +22,8 @@ const MAX_COPIED_BYTES: usize = 128 << 20;
 /// Bytes that may be parsed again to skip comments that have no space before them: a few seconds of work (estimate).
 const MAX_REPARSED_BYTES: usize = 128 << 20;
 
-/// The maximum number of entries in one list or mapping, not counting objects in a list. Real ones have a few hundred.
+/// The maximum number of entries in one list or mapping, not counting objects in a list. Real manifests have a few
+/// hundred.
 pub const MAX_WIDTH: usize = 100_000;
 
 /// The maximum number of documents in the input. A cluster of 5,000 nodes can have 150,000 pods.
@@ -96,7 +97,7 @@ pub(super) fn documents(text: &str, first_line: u32, twice: &mut Vec<DuplicateKe
     }
 }
 
-/// Runs the parser once. The outer error is from the builder, and the inner one from the parser.
+/// Runs the parser once. The outer error is from the builder, and the inner error from the parser.
 fn build(text: &str, first_line: u32, twice: &mut Vec<DuplicateKey>) -> Result<Result<Vec<Node>, ScanError>, Fault> {
     let mut builder = Builder::new(first_line, twice);
     builder.budget.bytes = text.len().saturating_mul(COPIED_BYTES_PER_BYTE).clamp(MIN_COPIED_BYTES, MAX_COPIED_BYTES);

@@ -123,7 +123,8 @@ fn idle(plan: &Scenario) -> Option<String> {
     ))
 }
 
-/// Rejects a solution with fewer evictions than pods, which means that some were deleted or left on upgrading nodes.
+/// Rejects a solution with fewer evictions than pods, which means that some pods were deleted or left on upgrading
+/// nodes.
 fn undrained(plan: &Scenario, trace: &Trace) -> Option<String> {
     let evicted = trace.records.iter().filter(|record| matches!(record.fact, Fact::Evicted { .. })).count();
     let pods: usize = plan.spec.apps.iter().map(|app| app.replicas as usize).sum();

@@ -1,5 +1,5 @@
-//! Exercises that follow chapter 18 of The Kubernetes Workshop. Each has a flawed scenario, a goal, hints, and a check
-//! that tells the student what still fails.
+//! Exercises that follow chapter 18 of The Kubernetes Workshop. Each has a misconfigured scenario, a goal, hints, and a
+//! check that tells the student what still fails.
 //!
 //! An exercise is a folder under `exercises/` and an entry in [`CATALOG`], whose position gives its number. The `name`
 //! in a student's scenario identifies the lab, so the student's folder needs no other marker.
@@ -33,7 +33,8 @@ pub struct Lab {
     pub minutes: u32,
     /// The instructions: the situation, the goal and what may be changed. Lines are at most 80 columns wide.
     pub text: &'static str,
-    /// The equivalent commands on a real cluster, each after `$ `, with their output. They use the scenario's names.
+    /// The equivalent commands on a real cluster, each after `$ `, with their output. The commands use the scenario's
+    /// names.
     pub real: &'static str,
     /// The scenario that the student starts with, as TOML.
     pub start: &'static str,

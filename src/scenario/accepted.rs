@@ -12,7 +12,7 @@ use crate::config::{Item, Problem, code, nearest};
 use crate::world::ids::AppId;
 use crate::world::spec::{BudgetRule, Keeper, Layout, Spec};
 
-/// How badly a problem affects the upgrade. The worst comes first.
+/// How badly a problem affects the upgrade. Variants are ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
@@ -101,7 +101,7 @@ pub(super) fn apply(accepted: &Accepted, spec: &mut Spec, layout: &mut Layout) {
 }
 
 /// Removes whatever keeps a drain from evicting these workloads, as an operator would by hand during the upgrade.
-/// Otherwise the simulation would end at the first of them, and hide what happens on the remaining nodes.
+/// Otherwise the simulation would end at the first blocked eviction, and hide what happens on the remaining nodes.
 fn unblock(spec: &mut Spec, layout: &mut Layout, apps: &BTreeSet<AppId>) {
     let allowed: Vec<u32> = spec.budgets.iter().map(|budget| spec.evictions_allowed(budget)).collect();
     let mut covered = BTreeSet::new();

@@ -103,7 +103,7 @@ pub(crate) struct Assumed {
     pub(crate) topic: Topic,
     /// Each key with its assumed value, as TOML.
     pub(crate) values: Vec<(&'static str, String)>,
-    /// The workloads, client groups or node pools that have the values; see [`Topic::subjects`]. Never empty.
+    /// The workloads, client groups or node pools that have the assumed values; see [`Topic::subjects`]. Never empty.
     pub(crate) of: Vec<String>,
 }
 
@@ -132,8 +132,9 @@ fn children<'t>(parent: &'t mut Table, key: &'static str) -> impl Iterator<Item 
     entries.filter_map(|(key, value)| Some((key.name.clone(), table(value)?)))
 }
 
-/// Removes the assumptions whose value the user has set. A value from any source other than `file` is an override,
-/// and counts as set even if it equals the assumed one. Malformed entries are left for [`read`] to report.
+/// Removes the `[assumed]` entries (values that the import guessed) for keys that the user has since set. A value from
+/// any source other than `file` is an override, and counts as set even if it equals the assumed one. Malformed entries
+/// are left for [`read`] to report.
 pub(super) fn forget_known(root: &mut Table, file: Option<SourceId>) {
     let Some(mut assumed) = child(root, ASSUMED).cloned() else { return };
     let is_override = |value: &Value| matches!((value.place, file), (Place::At(from, _), Some(file)) if from != file);

@@ -90,7 +90,7 @@ fn masters(given: &Given<'_, '_>, problems: &Diagnostics) {
     }
 }
 
-/// Warns if the strategy needs a new Kubernetes version and there is none, or if it ignores the one that is given.
+/// Warns if the strategy needs a new Kubernetes version and there is none, or if it ignores the given version.
 fn target(given: &Given<'_, '_>, problems: &Diagnostics) {
     let (from, to) = (given.spec.control_plane.from, given.spec.control_plane.to);
     let message = match (given.strategy.entry.target, from == to) {
@@ -152,7 +152,7 @@ fn manners(app: &ReadApp<'_>, problems: &Diagnostics) {
         let message = format!("`{}.rollout`: max_surge and max_unavailable cannot both be 0", app.header);
         problems.report(Problem::error(code::VALUE, message, app.place));
     }
-    // Source: the same file, ValidateRollingUpdateDaemonSet.
+    // Source: kubernetes pkg/apis/apps/validation, ValidateRollingUpdateDaemonSet.
     if spec.is_daemon() && !surge && !unavailable {
         let message = format!("`{}.rollout`: a DaemonSet can set max_surge only if max_unavailable is 0", app.header);
         problems.report(Problem::error(code::VALUE, message, app.place));

@@ -64,7 +64,8 @@ fn gap(lower: &mut Lower<'_>, mut reader: Reader<'_>) -> Gap {
     Gap { id, message, fix, location: location.string().map(str::to_owned), accepted: false }
 }
 
-/// Returns an entry of `accept`, or reports that it is neither the id of a gap nor that of a finding.
+/// Returns an entry of `accept`, or reports that it is neither the id of a gap (unsimulated input) nor that of a
+/// finding.
 fn known_id<'a>(lower: &Lower<'_>, item: &Item<'a>, known: &BTreeSet<&str>) -> Option<&'a str> {
     let id = item.string()?;
     if known.contains(id) || super::Severity::split(id).is_some() {
@@ -86,7 +87,7 @@ fn known_id<'a>(lower: &Lower<'_>, item: &Item<'a>, known: &BTreeSet<&str>) -> O
     None
 }
 
-/// The JSON Schema of `[[gap]]`.
+/// The JSON Schema of `[[gap]]`, which lists input that is not simulated.
 pub(super) fn schema() -> Json {
     let text = |description: &str| json!({ "type": "string", "description": description });
     let gap = json!({

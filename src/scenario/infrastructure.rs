@@ -12,7 +12,8 @@ use crate::strategy::managed::Provider;
 
 const MANAGED: [&str; 3] = ["cluster", "control_plane", cloud::KEY];
 
-/// The strategies that work on any cluster. All others belong to a provider or install their own control plane.
+/// The strategies that work on any cluster. All other strategies belong to a provider or install their own control
+/// plane.
 const PORTABLE: [&str; 11] = [
     "karpenter-drift",
     "karpenter-expiration",
@@ -38,7 +39,7 @@ pub(super) fn share(base: &Scenario, variants: &mut [&mut Table]) -> Vec<String>
     };
     let own = provider(&base.table);
     let Some(host) = host(variants.iter().filter_map(|root| provider(root)), own) else { return Vec::new() };
-    // If the scenario and a variant are self-hosted, strategies that can stay on that cluster do.
+    // If the scenario and a variant are self-hosted, keep every strategy that supports it on the self-hosted cluster.
     let stays_self_hosted = own.is_none() && variants.iter().any(|root| !is_portable(root) && provider(root).is_none());
     let mut notes = BTreeSet::new();
     for root in variants.iter_mut().filter(|root| is_portable(root) && !sets_managed(root)) {

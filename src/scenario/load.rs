@@ -89,10 +89,11 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// This scenario with the gaps and findings of these ids accepted, in addition to those that it already accepts.
+    /// This scenario with the findings and gaps (unsimulated input) with these ids accepted, in addition to those that
+    /// it already accepts.
     ///
     /// # Errors
-    /// If an id names no gap and no workload.
+    /// If an id names neither unsimulated input nor a workload.
     pub fn accepting(self, ids: &[String]) -> Result<Scenario, Refused> {
         if ids.is_empty() {
             return Ok(self);
@@ -118,8 +119,8 @@ fn set(table: &mut Table, key: &str, kind: ValueKind) {
 }
 
 impl Scenario {
-    /// The faults that fire at a percentage of the upgrade, by ascending index in `faults`. Skips any whose trigger a
-    /// caller has changed.
+    /// The faults that fire at a percentage of the upgrade, by ascending index in `faults`. Skips any fault whose
+    /// trigger a caller has changed.
     pub(crate) fn fault_shares(&self) -> impl Iterator<Item = (usize, Ratio)> {
         let is_unchanged = |index: usize| self.faults.get(index).is_some_and(|spec| fault::is_by_share(spec.trigger));
         self.fault_shares.iter().copied().filter(move |(index, _)| is_unchanged(*index))
@@ -191,7 +192,7 @@ impl fmt::Display for Warnings {
     }
 }
 
-/// The validation errors of a scenario, for which the command exits 2. Displays all of them with their locations;
+/// The validation errors of a scenario, for which the command exits 2. Displays every error with their locations;
 /// `{:#}` wraps long messages for a terminal.
 #[derive(Clone, Debug)]
 pub struct Refused {
@@ -312,13 +313,14 @@ fn read(
 /// The texts that a scenario's table was read from.
 pub(super) struct Origin<'a> {
     pub(super) sources: Sources,
-    /// The scenario file among `sources`; all others are overrides.
+    /// The scenario file among `sources`; all other sources are overrides.
     pub(super) file: SourceId,
     /// The name of a scenario that does not set `name`.
     pub(super) stem: &'a str,
 }
 
-/// Validates a table, with all overrides applied, and builds the scenario. `problems` holds those found so far.
+/// Validates a table, with all overrides applied, and builds the scenario. `problems` holds the errors and warnings
+/// found so far.
 pub(super) fn validate(
     mut root: Table,
     Origin { sources, file, stem }: Origin<'_>,

@@ -164,7 +164,8 @@ impl<'a> Lower<'a> {
         }
     }
 
-    /// Determines whether the control plane is managed, and the intermediate versions for it and the workers.
+    /// Determines whether the control plane is managed, and the intermediate versions for the control plane and the
+    /// workers.
     fn control_plane(&self, cluster: &mut cluster::Cluster, strategy: &mut Chosen) -> Plane {
         let plane = Plane::of(cluster.nodes.managed, strategy, self.problems);
         cluster.control_plane.managed = plane.provider().is_some();

@@ -1,4 +1,4 @@
-//! `cluster.control_plane.managed`: whether a provider runs the control plane, and which.
+//! `cluster.control_plane.managed`: whether a provider runs the control plane, and which provider.
 
 use serde_json::{Value as Json, json};
 
@@ -12,7 +12,7 @@ use crate::world::spec::ControlPlaneSpec;
 /// The value of `cluster.control_plane.managed`, and its location.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Given {
-    /// `None` for `false`.
+    /// The provider that runs the control plane. `None` for `managed = false`.
     provider: Option<Provider>,
     place: Place,
 }

@@ -260,7 +260,7 @@ pub fn says(objective: &Objective) -> [(&'static str, String); 6] {
     ]
 }
 
-/// Builds an objective from a table's values. `named` lists the invariants to check, and defaults to all of them.
+/// Builds an objective from a table's values. `named` lists the invariants to check, and defaults to every invariant.
 fn asked(fields: &Fields, named: Option<Vec<&'static str>>) -> Objective {
     // Losing a request implies time at risk, so setting only `max_lost` makes `max_exposed` unlimited.
     let only_lost = fields.given("max_lost").is_some() && fields.given(EXPOSED).is_none();

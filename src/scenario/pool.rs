@@ -81,7 +81,7 @@ pub(super) fn rebalancing(pools: &[ReadPool]) -> Rebalancing {
     Rebalancing::new(rebalanced.map(|(index, pool)| (PoolId::from_index(index), pool.rebalance_drain)).collect())
 }
 
-/// The pools that have a price, each with that price. Warns if only some of the upgraded pools have one.
+/// The pools that have a price, each with that price. Warns if only some of the upgraded pools have a price.
 pub(super) fn prices(pools: &[ReadPool], problems: &Diagnostics) -> Vec<(PoolId, f64)> {
     let priced = |(index, pool): (usize, &ReadPool)| Some((PoolId::from_index(index), pool.price?));
     let prices: Vec<(PoolId, f64)> = pools.iter().enumerate().filter_map(priced).collect();

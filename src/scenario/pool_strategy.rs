@@ -18,7 +18,7 @@ pub(super) struct ReadStrategy {
 }
 
 impl ReadStrategy {
-    /// The pool's settings. A pool with the cluster's tool inherits those that it does not give.
+    /// The pool's settings. A pool with the cluster's tool inherits the settings that it omits.
     pub(super) fn values(&self, cluster: &Chosen) -> Values {
         if self.tool.name() == cluster.name() { self.values.or(&cluster.values) } else { self.values.clone() }
     }
@@ -120,7 +120,8 @@ impl PoolStrategies {
 }
 
 /// Adapts the pools to `--strategy`, which replaces the strategy named `old` with `new`. A pool keeps a tool of its own
-/// if the two can be combined, and otherwise the settings that `new` has too. The rest is dropped with a warning.
+/// if that tool can be combined with `new`, and otherwise keeps the settings that `new` has too. The rest is dropped
+/// with a warning.
 pub(super) fn replace(root: &mut Table, old: Option<&str>, new: &str, problems: &Diagnostics) {
     let Some(ValueKind::Array(pools)) = root.get_mut("node_pool").map(|value| &mut value.kind) else { return };
     for pool in pools.iter_mut().filter(|_| old != Some(new)) {

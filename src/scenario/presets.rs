@@ -1,4 +1,5 @@
-//! Expands preset names into tables, so that overriding one key keeps the preset and both forms have the same hash.
+//! Expands preset names into tables, so that overriding one key keeps the preset and a name and its table form have the
+//! same hash.
 
 use crate::config::{Key, Table, Value, ValueKind};
 

@@ -53,7 +53,7 @@ fn every_shipped_scenario_is_in_the_list_and_loads_without_a_warning() {
     assert_eq!(found, listed, "the list in src/scenario/shipped.rs lacks a file of scenarios/");
     for name in names() {
         let scenario = sound(name, &[]);
-        // A scenario with a deliberate flaw may already get a warning when it is loaded.
+        // A scenario with a deliberate misconfiguration may already get a warning when it is loaded.
         let planted = name.starts_with("flaws/") && !name.ends_with("-repaired");
         assert!(planted || scenario.warnings.is_empty(), "{name}: {}", scenario.warnings);
         assert_eq!(scenario.name, name.rsplit('/').next().unwrap_or(name));

@@ -119,8 +119,8 @@ pub(super) fn known(lower: &Lower<'_>, place: Place, name: &str) -> Option<&'sta
     }
 }
 
-/// Replaces the scenario's strategy with `name`. Keeps the settings that the new strategy also has, and drops the
-/// others with a warning.
+/// Replaces the scenario's strategy with `name`. Keeps the settings that the new strategy also has, and drops the other
+/// settings with a warning.
 pub(super) fn replace(root: &mut Table, name: &str, own: &Own, (sources, problems): (&mut Sources, &Diagnostics)) {
     let argument = format!("strategy.name={}", quoted(name));
     let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };

@@ -1,4 +1,4 @@
-//! `app.NAME.max_exposed`: a workload's own limit on its time at risk.
+//! `app.NAME.max_exposed`: a workload's own limit on its time at risk of dropping requests.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,14 @@ use crate::world::ids::AppId;
 
 const KEY: &str = "max_exposed";
 
-/// A limit as it was written.
+/// A workload's limit on its time at risk of dropping requests, as written in the scenario.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WorkloadLimit {
     at_risk: Span,
     place: Place,
 }
 
-/// Reads the key from a workload's table.
+/// Reads `max_exposed` from a workload's table.
 pub(super) fn read(lower: &mut Lower<'_>, reader: &mut Reader<'_>) -> Option<WorkloadLimit> {
     let item = reader.optional(KEY);
     lower.page.given(KEY, &item);
@@ -44,7 +44,7 @@ pub(super) fn collect(apps: &[ReadApp<'_>], overall: Option<Span>, problems: &Di
     limits
 }
 
-/// The JSON Schema of the key.
+/// The JSON Schema of `app.NAME.max_exposed`.
 pub(super) fn schema() -> Json {
     json!({
         "type": "string",
@@ -54,7 +54,7 @@ pub(super) fn schema() -> Json {
 }
 
 impl Scenario {
-    /// The workloads that have their own limit on the time at risk.
+    /// The workloads that have their own limit on the time at risk of dropping requests.
     pub(crate) const fn workload_limits(&self) -> &BTreeMap<AppId, Span> {
         &self.workload_limits
     }

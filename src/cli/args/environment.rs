@@ -22,7 +22,8 @@ pub(super) const SET: &str = "ROLLPROOF_SET";
 /// The variable for `--context`.
 pub(super) const CONTEXT: &str = "ROLLPROOF_CONTEXT";
 
-/// Pairs of argument ids: the variable of the first is ignored when the second is on the command line.
+/// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
+/// command line.
 const OVERRIDDEN_BY: [(&str, &str); 5] =
     [("quiet", "verbose"), ("verbose", "quiet"), ("write", "no_out"), ("no_out", "write"), ("no_out", "out")];
 
@@ -50,7 +51,7 @@ pub(super) fn switch() -> BoolishValueParser {
 
 /// Parses the arguments and environment of this process.
 pub(crate) fn parse() -> Result<Parsed, UsageError> {
-    // This variable makes the input argument optional, so even the first pass must see it.
+    // `ROLLPROOF_CONTEXT` makes the input argument optional, so even the first pass must see it.
     let has_context = std::env::var_os(CONTEXT).is_some_and(|name| !name.is_empty());
     let is_kept = |arg: &Arg| has_context && arg.get_env() == Some(CONTEXT.as_ref());
     let first_pass = map_args(invoked_command(), &|arg| if is_kept(&arg) { arg } else { arg.env(None) });
@@ -73,7 +74,7 @@ pub(crate) fn parse() -> Result<Parsed, UsageError> {
     if let (Some(plan), Some(text)) = (plan_of(&mut args.command), std::env::var_os(SET)) {
         let invalid = || failed(clap::Error::raw(ErrorKind::InvalidUtf8, format!("{SET} is not valid UTF-8\n")));
         let mut overrides = split_overrides(text.to_str().ok_or_else(invalid)?);
-        // Overrides are applied after `--to`, so one from the environment would otherwise beat the flag.
+        // Overrides are applied after `--to`, so an override from the environment would otherwise beat the flag.
         overrides.retain(|setting| !(given.contains("to") && sets_target_version(setting)));
         plan.overrides.splice(..0, overrides);
     }

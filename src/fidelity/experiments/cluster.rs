@@ -11,7 +11,7 @@ pub(super) fn before_act() -> Span {
     ACT.since(Time::ZERO)
 }
 
-/// Returns an override that ends the run `after` the experiment's action.
+/// Returns an override that ends the run `after` the experiment's action (its signal, cordon or restart).
 pub(super) fn ends(after: Span) -> String {
     format!("limits.horizon=\"{}ms\"", millis(before_act() + after))
 }
@@ -32,7 +32,7 @@ const OF_1_36: [&str; 3] = [
 ];
 const APP_OF_1_36: &str = "app.web.latency_busy={uniform=[\"30ms\",\"190ms\"]}";
 
-/// Returns whether the measurement is from the 1.36.2 cluster. Those from the 1.20.2 cluster have no `version`.
+/// Returns whether the measurement is from the 1.36.2 cluster. Measurements from the 1.20.2 cluster have no `version`.
 fn is_second(params: &Params<'_>) -> bool {
     params.has("version")
 }
@@ -66,8 +66,8 @@ pub(in crate::fidelity) fn parts(params: &Params<'_>) -> Vec<String> {
     overrides
 }
 
-/// Returns overrides for the workload's replicas, SIGTERM handling, preStop hook and PodDisruptionBudget. If not given,
-/// the first two keep the scenario's values and the last two are disabled.
+/// Returns overrides for the workload's replicas, SIGTERM handling, preStop hook and PodDisruptionBudget. By default,
+/// replicas and SIGTERM handling keep the scenario's values, and there is no hook or PDB.
 pub(super) fn app(params: &Params<'_>) -> Vec<String> {
     let mut overrides = Vec::new();
     if params.has("replicas") {

@@ -138,11 +138,11 @@ fn exit_of(turn: usize) -> String {
     format!("m{}: API server exited after", turn + 1)
 }
 
-/// Appends metrics on failed writes: for each node's restart, their count and when the first and last were sent, and
-/// overall the longest time to fail.
+/// Appends metrics on failed writes: for each node's restart, their count and when the first and last failed writes
+/// were sent, and overall the longest time to fail.
 fn turns(failed: &[Failed], begins: &[f64], rows: &mut Rows) {
     for (turn, begin) in begins.iter().enumerate() {
-        // Failures after the last restart are attributed to it.
+        // Failed writes after the last restart are attributed to that restart.
         let end = begins.get(turn + 1).map_or(f64::INFINITY, |next| next - BEFORE);
         let sent = || {
             let within = failed.iter().map(|(sent, _)| *sent).filter(|sent| (begin - BEFORE..end).contains(sent));

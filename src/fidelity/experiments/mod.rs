@@ -42,8 +42,8 @@ pub struct Experiment {
     pub(super) measured: fn(&Line) -> Result<Rows, Problem>,
     /// Extracts the metrics from a simulated run.
     pub(super) simulated: fn(&Finished, &Plan) -> Rows,
-    /// Metrics that were used to calibrate the model, each with the parameter that it set. They are excluded from the
-    /// verdict.
+    /// Metrics that were used to calibrate the model, each with the parameter that it set. These metrics are excluded
+    /// from the verdict.
     pub fitted: &'static [(&'static str, &'static str)],
     /// Additional calibration metrics, like `fitted`, for measurements that name a version (the 1.36.2 cluster).
     pub fitted_on_1_36: &'static [(&'static str, &'static str)],

@@ -1,4 +1,5 @@
-//! Public cases in which the API servers lose access to etcd for 40 s, or clients lose access to the API servers.
+//! Reproduces published incidents in which the API servers lose access to etcd for 40 s, or clients lose access to the
+//! API servers.
 
 use std::collections::BTreeSet;
 

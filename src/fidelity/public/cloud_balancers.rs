@@ -1,4 +1,5 @@
-//! Public cases on how long cloud load balancers keep routing to a terminating pod, or to a node without a backend pod.
+//! Reproduces published reports on how long cloud load balancers keep routing to a terminating pod, or to a node
+//! without a backend pod.
 
 use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;
@@ -127,7 +128,7 @@ fn figures(finished: &Finished) -> Vec<f64> {
 }
 
 /// Passes if every run with the shorter preStop hook (the first variant) loses requests, and no run with the longer
-/// does.
+/// hook does.
 fn long_enough(samples: &[Sample]) -> Judged {
     let (short, long) = (&samples[0], &samples[1]);
     Judged {

@@ -1,4 +1,4 @@
-//! Public case: an operator cordons every ingress node without draining it.
+//! Reproduces a published incident: an operator cordons every ingress node without draining it.
 
 use super::history::{last, records};
 use super::{Judged, PublicCase, Sample, Variant};

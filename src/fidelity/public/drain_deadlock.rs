@@ -1,4 +1,4 @@
-//! Public case: all workers are cordoned at once, so PodDisruptionBudgets block the drain.
+//! Reproduces a published incident: all workers are cordoned at once, so PodDisruptionBudgets block the drain.
 
 use super::history::records;
 use super::{Judged, PLAIN, PublicCase, Sample};

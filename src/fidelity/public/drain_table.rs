@@ -1,4 +1,4 @@
-//! Public cases from one author's measurements of node drains on GKE, at one request per second.
+//! Reproduces one author's published measurements of node drains on GKE, at one request per second.
 
 use super::history::{first, is_of, losses};
 use super::{Judged, PublicCase, Sample, Variant};

@@ -1,5 +1,5 @@
-//! Public case: 200,000 requests during a rolling update, with and without a preStop hook that outlasts endpoint
-//! propagation.
+//! Reproduces a published measurement: 200,000 requests during a rolling update, with and without a preStop hook that
+//! outlasts endpoint propagation.
 
 use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;

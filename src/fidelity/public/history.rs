@@ -1,4 +1,4 @@
-//! Helpers that search a run's trace for the events that public cases measure.
+//! Helpers that search a run's trace for the events that are compared with published reports.
 
 use crate::base::Time;
 use crate::observe::trace::{Record, Trace};

@@ -1,5 +1,5 @@
-//! Public case: two replicas that serve 3,800 requests/s over keep-alive connections are replaced in turn. The process
-//! exits immediately on SIGTERM.
+//! Reproduces a published measurement: two replicas that serve 3,800 requests/s over keep-alive connections are
+//! replaced in turn. The process exits immediately on SIGTERM.
 
 use super::history::records;
 use super::{Judged, PLAIN, PublicCase, Sample};

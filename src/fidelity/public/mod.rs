@@ -25,7 +25,7 @@ use crate::sim::{self, Finished, InternalError, Watch};
 
 pub use sample::Sample;
 
-/// All public cases, in report order.
+/// All published reports that the simulator is checked against, in report order.
 pub static PUBLIC: &[&PublicCase] = &[
     &node_loss::BY_TIMEOUT,
     &node_loss::BY_TAINT,
@@ -53,7 +53,7 @@ pub static PUBLIC: &[&PublicCase] = &[
 /// A published measurement, and how to reproduce it in the simulator.
 #[derive(Debug)]
 pub struct PublicCase {
-    /// The case's unique name.
+    /// The unique name of this published report.
     pub name: &'static str,
     /// A one-sentence description of the simulated situation.
     pub about: &'static str,
@@ -61,7 +61,7 @@ pub struct PublicCase {
     pub expected: &'static str,
     /// The citation: an issue, a paper or a web page.
     pub source: &'static str,
-    /// The values assumed for parameters that the source omits. Empty if there are none.
+    /// The values assumed for parameters that the published report omits. Empty if there are none.
     pub assumed: &'static str,
     /// The scenario's file name and text.
     pub scenario: (&'static str, &'static str),
@@ -69,36 +69,37 @@ pub struct PublicCase {
     pub variants: &'static [Variant],
     /// The number of seeds per variant, starting at seed 1.
     pub seeds: u64,
-    /// Extracts the figures from one run, in the order that `judge` expects.
+    /// Extracts the numbers to compare from one run, in the order that `judge` expects.
     pub figures: fn(&Finished) -> Vec<f64>,
-    /// Decides whether the simulation matches the source. Takes one sample per variant, in the order of `variants`.
+    /// Decides whether the simulation matches the published report. Takes one sample per variant, in the order of
+    /// `variants`.
     pub judge: fn(&[Sample]) -> Judged,
 }
 
-/// One configuration of a public case's scenario.
+/// One configuration of the scenario that reproduces a published report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Variant {
-    /// The variant's name, unique within its case.
+    /// The variant's name, unique among the variants for one published report.
     pub name: &'static str,
     /// Scenario overrides in `--set` syntax.
     pub overrides: &'static [&'static str],
 }
 
-/// The result of comparing a public case's simulation with its source.
+/// The result of comparing a simulation with the published report that it reproduces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judged {
     /// A description of the simulated results.
     pub simulated: String,
-    /// Whether the simulated results match the source.
+    /// Whether the simulated results match the published report.
     pub fits: bool,
     /// The acceptance criterion, in words.
     pub why: String,
 }
 
-/// The reason that a public case could not be run.
+/// The reason that the scenario for a published report could not be simulated.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Unrunnable {
-    /// The case's scenario is invalid.
+    /// The scenario that reproduces the report is invalid.
     #[error("{0}")]
     Refused(Box<Refused>),
     /// The simulation ended without an outcome, for example because a self-check failed.
@@ -117,7 +118,7 @@ impl PublicCase {
         scenario::parse(name, text, &overrides, None).map_err(|refused| Unrunnable::Refused(Box::new(refused)))
     }
 
-    /// Simulates one seed and returns the run's figures.
+    /// Simulates one seed and returns the numbers to compare with the published report.
     ///
     /// # Errors
     /// Fails if the run ends without an outcome.
@@ -126,7 +127,7 @@ impl PublicCase {
         Ok((self.figures)(&finished))
     }
 
-    /// Runs every variant with seeds 1 to `seeds` on one thread, and compares the results with the source.
+    /// Runs every variant with seeds 1 to `seeds` on one thread, and compares the results with the published report.
     ///
     /// To use more threads, call [`PublicCase::simulate`] for each seed, then [`PublicCase::judge`] with the figures in
     /// seed order.
@@ -144,7 +145,7 @@ impl PublicCase {
     }
 }
 
-/// The variant list for cases that run their scenario unmodified.
+/// The variant list for a published report whose scenario runs unmodified.
 const PLAIN: &[Variant] = &[Variant { name: "plain", overrides: &[] }];
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Public cases in which the node that runs the only replica loses power. The pod is evicted by timeout up to
-//! Kubernetes 1.12, by taint from 1.13, and ten seconds later from 1.32.
+//! Reproduces published reports in which the node that runs the only replica loses power. The pod is evicted by timeout
+//! up to Kubernetes 1.12, by taint from 1.13, and ten seconds later from 1.32.
 
 use super::history::{first, is_of, struck};
 use super::{Judged, PLAIN, PublicCase, Sample, Variant};

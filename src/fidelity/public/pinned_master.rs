@@ -1,4 +1,5 @@
-//! Public case: kubelets stay connected to an unresponsive control-plane node, in versions without HTTP/2 pings.
+//! Reproduces a published incident: kubelets stay connected to an unresponsive control-plane node, in versions without
+//! HTTP/2 pings.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +32,8 @@ pub(super) static CASE: PublicCase = PublicCase {
     judge,
 };
 
-/// Returns the fraction of workers that became NotReady, and the minutes from the fault until the last was Ready again.
+/// Returns the fraction of workers that became NotReady, and the minutes from the fault until the last worker was Ready
+/// again.
 fn figures(finished: &Finished) -> Vec<f64> {
     let Some(trace) = &finished.trace else { return vec![f64::NAN, f64::NAN] };
     let lost = records(finished).iter().filter_map(|record| match record.fact {

@@ -1,4 +1,4 @@
-//! Public case: a 40 s preStop hook with termination grace periods of 30 s and 50 s.
+//! Reproduces a published report: a 40 s preStop hook with termination grace periods of 30 s and 50 s.
 
 use super::{Judged, PublicCase, Sample, Variant};
 use crate::sim::Finished;

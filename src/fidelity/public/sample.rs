@@ -1,11 +1,11 @@
-//! Summary statistics over the runs of one variant of a public case.
+//! Summary statistics over the runs of one scenario variant that reproduces a published report.
 
-/// The figures extracted from each run of one variant, in seed order.
+/// The numbers (figures) extracted from each simulated run of one scenario variant, in seed order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sample {
     /// The variant's name.
     pub variant: &'static str,
-    /// The figures of each run. A figure is NaN if the event that it measures never happened.
+    /// The numbers extracted from each run. A number is NaN if the event that it measures never happened.
     pub runs: Vec<Vec<f64>>,
 }
 

@@ -1,4 +1,4 @@
-//! Public case: a pod's sandbox crashes, and its process ignores SIGTERM.
+//! Reproduces a published report: a pod's sandbox crashes, and its process ignores SIGTERM.
 
 use super::history::{first, struck};
 use super::{Judged, PLAIN, PublicCase, Sample};

@@ -111,8 +111,8 @@ impl<'a> Resolver<'_, 'a> {
         table
     }
 
-    /// Returns a gap if the input has no Node labels and the real cluster may have fewer topology domains for this term
-    /// than the assumed nodes provide.
+    /// Returns a gap (unsimulated input) if the input has no Node labels and the real cluster may have fewer topology
+    /// domains for this term than the assumed nodes provide.
     fn unknown_domains(&self, app: &App<'a>, term: &Term<'a>) -> Option<Gap> {
         let is_alone = app.replicas.value < 2 && term.apps.iter().all(|index| self.apps[*index].name == app.name);
         if self.inventory.has_real_labels || app.shape == Shape::DaemonSet || app.replicas.value == 0 || is_alone {

@@ -21,8 +21,8 @@ const ANNOTATIONS: [(&str, Cloud); 5] = [
     ("cloud.google.com/load-balancer-type", Cloud::Google),
     ("cloud.google.com/l4-rbs", Cloud::Google),
 ];
-/// Namespace labels that make the AWS Load Balancer Controller and EKS Auto Mode inject readiness gates.
-/// Source of the first: aws-load-balancer-controller `docs/deploy/pod_readiness_gate.md`.
+/// Namespace labels that make the AWS Load Balancer Controller and EKS Auto Mode inject readiness gates. Source of the
+/// first label: aws-load-balancer-controller `docs/deploy/pod_readiness_gate.md`.
 pub(in crate::import) const GATE_LABELS: [&str; 2] =
     ["elbv2.k8s.aws/pod-readiness-gate-inject", "eks.amazonaws.com/pod-readiness-gate-inject"];
 /// The draining timeout of a Classic ELB that enables draining without setting one, in seconds; AWS's default.
@@ -60,7 +60,7 @@ pub(super) struct Balancer {
     targets: Targets,
     /// The location of the Service or route that creates the load balancer.
     spot: Spot,
-    /// The rows that the load balancer adds to the workload's table.
+    /// The TOML lines that the load balancer adds to the workload's scenario table.
     table: Table,
 }
 
@@ -228,7 +228,8 @@ impl Balancer {
     }
 }
 
-/// Writes a workload's load balancer. A scenario allows only one, so this picks the one most likely to drop requests.
+/// Writes a workload's load balancer to the scenario. A scenario allows only one, so this picks the one most likely to
+/// drop requests.
 pub(super) fn rows(app: &mut App<'_>, balancers: &[Balancer], lookup: &Lookup<'_>) {
     let demands =
         |it: &&Balancer| std::cmp::Reverse((it.targets, it.table.has("load_balancer.external_traffic_policy")));

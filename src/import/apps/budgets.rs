@@ -84,8 +84,9 @@ fn selected(budget: &Object<'_>, apps: &[App<'_>], labels: &LabelIndex<'_>) -> V
         .collect()
 }
 
-/// The gap for a PodDisruptionBudget that misses a workload only because one of the two has no `metadata.namespace`.
-/// `kubectl apply --namespace`, Helm and kustomize would put both in the same namespace.
+/// Reports as not simulated a PodDisruptionBudget that misses a workload only because one of the two has no
+/// `metadata.namespace`. `kubectl apply --namespace`, Helm and kustomize would put the two objects in the same
+/// namespace.
 fn namespace_gap(budget: &Object<'_>, apps: &[App<'_>]) -> Option<Gap> {
     let selector = budget.at.get("spec.selector").map(Selector::of)?;
     let has_namespace = |object: &Object<'_>| object.at.get("metadata.namespace").is_some();
@@ -99,7 +100,7 @@ fn namespace_gap(budget: &Object<'_>, apps: &[App<'_>]) -> Option<Gap> {
     Some(Gap::of(Topic::Field("namespace"), budget, message, "set `metadata.namespace` on both objects"))
 }
 
-/// Returns the limit to simulate for a PodDisruptionBudget, or a gap if it cannot be simulated.
+/// Returns the limit to simulate for a PodDisruptionBudget, or the reason why it cannot be simulated.
 fn simulated_rule(budget: &Object<'_>, chosen: &[(usize, Selection)], apps: &[App<'_>]) -> Result<Rule, Gap> {
     let gap = |field, problem: &str, fix| {
         Gap::of(Topic::Field(field), budget, format!("{} is not simulated: it {problem}", budget.title()), fix)
@@ -174,7 +175,7 @@ pub(in crate::import) fn rows<'a>(
     tables
 }
 
-/// Whether the workload has several replicas and its own PodDisruptionBudget keeps at least one of them Ready.
+/// Whether the workload has several replicas and its own PodDisruptionBudget keeps at least one replica Ready.
 pub(super) fn keeps_a_pod(app: &App<'_>) -> bool {
     let replicas = u64::from(app.replicas.value);
     // The disruption controller rounds a percentage up.

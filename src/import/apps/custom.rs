@@ -19,7 +19,7 @@ const DEPTH: usize = 3;
 /// API groups in which `replicas` counts nodes instead of pods.
 const MACHINE_GROUPS: [&str; 3] = ["cluster.x-k8s.io/", "machine.openshift.io/", "machine.sapcloud.io/"];
 
-/// A gap for each unknown custom resource that declares pods and owns no imported workload.
+/// Reports as not simulated each unknown custom resource that declares pods and owns no imported workload.
 pub(in crate::import) fn gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<Gap> {
     let owners = owners(objects, apps);
     let gap = |object: &Object<'_>| {
@@ -38,7 +38,7 @@ pub(in crate::import) fn gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec<G
 }
 
 /// Whether the object is a Flagger Canary. Flagger scales its target to zero, and creates its own Deployment and
-/// Services to replace it.
+/// Services to replace that target.
 fn is_flagger_canary(object: &Object<'_>) -> bool {
     object.group() == "flagger.app" && object.word == "Canary"
 }

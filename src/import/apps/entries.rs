@@ -1,5 +1,5 @@
 //! Gives each workload its simulated clients and the path that their requests take. Manifests do not specify request
-//! rates, so every client group is an assumption.
+//! rates, so the import has to guess every group of clients.
 
 use std::collections::BTreeMap;
 

@@ -75,7 +75,7 @@ fn stop<'a>(event: &Object<'a>) -> Option<Stop<'a>> {
     Some(Stop { pod: subject.text_at("name")?, container, failed, time, at: reason })
 }
 
-/// Whether a pod belongs to the workload. A deleted pod is not in the input, so this goes by its name.
+/// Whether a pod belongs to the workload. A deleted pod is not in the input, so the pod's name decides.
 fn is_pod_of(app: &App<'_>, pod: &str) -> bool {
     let Some(rest) = pod.strip_prefix(app.object.name) else { return false };
     // Generated parts of a name contain no vowels, which tells `web-x7k2p` from a pod of `web-api`.

@@ -42,7 +42,8 @@ impl InitialPod<'_> {
     }
 }
 
-/// Sets the workload's `pods` row. `has_quota` is true if a simulated ResourceQuota can explain missing pods.
+/// Sets the workload's `pods` key: the node and state of each pod. `has_quota` is true if a simulated ResourceQuota can
+/// explain missing pods.
 pub(in crate::import) fn rows(app: &mut App<'_>, inventory: &Inventory, has_quota: bool) {
     if app.shape == Shape::DaemonSet {
         return;
@@ -56,7 +57,7 @@ pub(in crate::import) fn rows(app: &mut App<'_>, inventory: &Inventory, has_quot
     if let Some(by_ordinal) = by_ordinal(app, &pods, missing) {
         pods = by_ordinal;
     } else {
-        // During a rollout there are more pods than replicas. Keep the healthiest.
+        // During a rollout there are more pods than replicas. Keep the healthiest pods.
         pods.cold_sort_by_key(|pod| pod.state);
     }
     if pods.is_empty() && is_live {
@@ -90,7 +91,8 @@ fn is_satisfied(app: &App<'_>) -> bool {
         && count("unavailableReplicas").is_none_or(|unavailable| unavailable == 0)
 }
 
-/// Orders a StatefulSet's pods by ordinal and fills holes with `missing`. `None` unless every name has a valid ordinal.
+/// Orders a StatefulSet's pods by ordinal and fills unused ordinals with `missing`. `None` unless every name has a
+/// valid ordinal.
 fn by_ordinal<'a>(app: &App<'_>, pods: &[InitialPod<'a>], missing: InitialPod<'a>) -> Option<Vec<InitialPod<'a>>> {
     if app.shape != Shape::StatefulSet {
         return None;

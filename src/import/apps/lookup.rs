@@ -41,8 +41,9 @@ impl<'a> Lookup<'a> {
         self.by_kind.get(kind)?.get(name)?.first().copied()
     }
 
-    /// The StorageClass or IngressClass that one of `annotations` marks as the default. Of several, the newest wins.
-    /// Sources: kubernetes `pkg/volume/util/storageclass.go`, `plugin/pkg/admission/network/defaultingressclass`.
+    /// The StorageClass or IngressClass that one of `annotations` marks as the default. If several classes are marked,
+    /// the newest wins. Sources: kubernetes `pkg/volume/util/storageclass.go`,
+    /// `plugin/pkg/admission/network/defaultingressclass`.
     pub(super) fn default_class(&self, kind: &str, annotations: &[&str]) -> Option<Object<'a>> {
         let is_default = |class: &Object<'_>| annotations.iter().any(|name| class.annotation(name) == Some("true"));
         let created = |class: &Object<'a>| class.at.text_at("metadata.creationTimestamp");

@@ -1,5 +1,5 @@
-//! Imports the sidecar proxy of a service mesh. All requests pass through it, so they fail once either the proxy or the
-//! application stops.
+//! Imports the sidecar proxy of a service mesh. All requests pass through the proxy, so they fail once either the proxy
+//! or the application stops.
 
 use super::hooks::hook;
 use super::lookup::Lookup;
@@ -138,7 +138,7 @@ pub(in crate::import) struct Injector {
 /// Returns the annotations that configure the injected proxy, or `None` if no mesh injects one.
 pub(in crate::import) fn injector<'a>(app: &App<'a>, lookup: &Lookup<'a>) -> Option<Injector> {
     let mesh = MESHES.iter().find(|mesh| inside(app, mesh).is_none() && injection_mark(app, lookup, mesh).is_some())?;
-    // The last annotation is the oldest, so most versions of the mesh support it.
+    // The last annotation in the list is the oldest, so most versions of the mesh support it.
     let native = mesh.native.iter().find(|name| setting(app, lookup, name).is_some()).or(mesh.native.last())?;
     Some(Injector { native, waits: mesh.waits })
 }

@@ -78,7 +78,7 @@ pub(super) struct App<'a> {
     /// The labels of the workload's pods.
     pub(super) labels: Labels<'a>,
     pub(super) replicas: Known<u32>,
-    /// The PodDisruptionBudget that selects its pods and no others.
+    /// The PodDisruptionBudget that selects the workload's pods and no others.
     pub(super) budget: Option<Object<'a>>,
     /// The workload's Pod objects in the input, except terminating and finished ones.
     pub(super) pods: Vec<Object<'a>>,
@@ -93,7 +93,8 @@ impl<'a> App<'a> {
         self.pod.list("containers").chain(self.pod.list("initContainers").filter(sidecar))
     }
 
-    /// Which of its pods a selector in `namespace` matches. Live pods can have labels that their template lacks.
+    /// Which of the workload's pods a selector in `namespace` matches. Live pods can have labels that their template
+    /// lacks.
     fn selection(&self, namespace: &str, selector: &Selector) -> Selection {
         if self.object.namespace != namespace {
             return Selection::None;

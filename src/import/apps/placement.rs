@@ -110,8 +110,8 @@ fn tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
     all
 }
 
-/// Whether the tolerations match a taint in this cluster or a node condition taint. DaemonSets tolerate the latter
-/// anyway.
+/// Whether the tolerations match a taint in this cluster or a node condition taint. DaemonSets tolerate condition
+/// taints anyway.
 fn matter(tolerations: &[Toleration], shape: Shape, inventory: &Inventory) -> bool {
     let conditions = [
         Taint::new("node.kubernetes.io/unschedulable", "NoSchedule"),

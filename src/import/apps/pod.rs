@@ -6,7 +6,7 @@ use crate::import::kinds::Kind;
 use crate::import::node::{At, Spot};
 use crate::import::objects::Object;
 
-/// Sets the rows that depend only on the pod spec.
+/// Sets the workload's scenario keys that depend only on the pod spec: requests, host networking and priority.
 pub(in crate::import) fn rows(app: &mut App<'_>, lookup: &Lookup<'_>) {
     requests::rows(app, lookup);
     network(app);
@@ -47,7 +47,7 @@ fn priority(app: &mut App<'_>, lookup: &Lookup<'_>) {
             spot,
         ),
     };
-    // Admission copies the class's policy to a pod that has none.
+    // Admission copies the class's policy to a pod that sets no preemption policy.
     let named = app.pod.text_at("priorityClassName").filter(|name| !name.is_empty());
     let class = classes().find(|class| named.map_or(class.at.is_set("globalDefault"), |name| class.name == name));
     let policy =

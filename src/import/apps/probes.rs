@@ -72,7 +72,7 @@ fn given(probe: At<'_>, field: &str) -> Option<u64> {
 struct StartUp {
     least: u64,
     most: u64,
-    /// The pod condition that the bounds come from.
+    /// The pod condition that the start-up time bounds come from.
     spot: Spot,
 }
 
@@ -109,8 +109,8 @@ pub(in crate::import) fn rows(app: &mut App<'_>) {
     }
 }
 
-/// The gap for a readiness or startup probe on a port name that its own container does not define. The kubelet discards
-/// every result of such a probe. Live pods show whether they are Ready, so they need no gap.
+/// Reports as not simulated a readiness or startup probe on a port name that its own container does not define. The
+/// kubelet discards every result of such a probe. Live pods show whether they are Ready, so they are not reported.
 ///
 /// Sources: kubernetes `pkg/probe/util.go`, `ResolveContainerPort`; `pkg/kubelet/prober/worker.go`, `doProbe`.
 fn undefined_port(app: &App<'_>) -> Option<Gap> {
@@ -152,7 +152,7 @@ fn measure(pods: &[Object<'_>], readiness: Option<Probe<'_>>, startup: Option<Pr
     // Timestamps have whole seconds, so a time of 0 means less than 1 s.
     let most = time.saturating_sub(last.period * (last.successes - 1)).max(1);
     let least = most.saturating_sub(last.period);
-    // If the very first probe passed, the container may have served at any time before it.
+    // If the very first probe passed, the container may have served at any time before that probe.
     Some(StartUp { least: if least < last.initial_delay { 0 } else { least }, most, spot })
 }
 
@@ -163,7 +163,7 @@ fn predates_probes(pod: &Object<'_>) -> bool {
         && containers.all(|it| it.key("readinessProbe").or(it.key("startupProbe")).is_none())
 }
 
-/// Seconds from the start of a pod's containers until all were ready, and the location of that condition.
+/// Seconds from the start of a pod's containers until all containers were ready, and the location of that condition.
 fn time_to_ready(pod: &Object<'_>) -> Option<(u64, Spot)> {
     // Unlike `Ready`, `ContainersReady` does not wait for readiness gates.
     let condition = |kind| pod.at.list("status.conditions").find(|it| it.text_at("type") == Some(kind));

@@ -83,7 +83,7 @@ fn pod_request(resource: Resource, pod: At<'_>, default: Option<u32>) -> u32 {
 }
 
 /// The request that a LimitRange gives to a container without one. Kubernetes does not define which of several
-/// LimitRanges applies, so this is the largest.
+/// LimitRanges applies, so this returns the largest request.
 ///
 /// Source: kubernetes `pkg/apis/core/v1/defaults.go`, `SetDefaults_LimitRangeItem`.
 fn container_default(resource: Resource, namespace: &str, lookup: &Lookup<'_>) -> Option<u32> {

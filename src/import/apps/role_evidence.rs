@@ -60,7 +60,7 @@ const SERVING_CONTROLLERS: &str = "ingress gateway admission webhook";
 /// Volume sources that only one node can mount for writing.
 const BLOCK_DEVICES: [&str; 6] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk", "iscsi", "rbd", "fc"];
 
-/// A role, and the evidence for it.
+/// A workload's inferred role and the evidence for that role.
 struct Evidence {
     role: Role,
     reason: String,
@@ -85,7 +85,8 @@ pub(in crate::import) fn rows(apps: &mut [App<'_>], services: &[Service<'_>], lo
     }
 }
 
-/// Returns the workload's role, or `None` if it appears stateless. `purposes` are those of the Services that select it.
+/// Returns the workload's role, or `None` if it appears stateless. `purposes` are the kinds of client of the Services
+/// that select the workload.
 fn evidence(app: &App<'_>, purposes: &[Purpose], lookup: &Lookup<'_>) -> Option<Evidence> {
     if app.shape == Shape::DaemonSet {
         return Some(Evidence::new(Role::AddOn, "a DaemonSet runs one pod on each node"));
@@ -182,8 +183,8 @@ fn storage(app: &App<'_>, lookup: &Lookup<'_>) -> Option<Evidence> {
     has_disk.then(|| Evidence::new(role, "it mounts a ReadWriteOnce volume"))
 }
 
-/// Explains why a workload with one replica may be unable to run two. `is_served` is true if a Service sends it
-/// requests.
+/// Explains why a workload with one replica may be unable to run two replicas. `is_served` is true if a Service sends
+/// it requests.
 fn singleton(app: &App<'_>, is_served: bool) -> Option<String> {
     if app.replicas.value > 1 || app.table.has("hpa") {
         return None;

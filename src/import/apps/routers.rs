@@ -92,7 +92,7 @@ impl<'r, 'a> Routers<'r, 'a> {
         let is_created_for_it = |router: &&Router| {
             self.apps[router.app].labels.iter().any(|(key, value)| GATEWAY_LABELS.contains(key) && *value == gateway)
         };
-        // Istio and Envoy Gateway create a proxy for each Gateway; the other products share theirs.
+        // Istio and Envoy Gateway create a proxy for each Gateway; the other products share one proxy among Gateways.
         let is_shared = |router: &&Router| {
             let class = router.product.class;
             ![ISTIO.class, ENVOY.class].contains(&class) && names.iter().any(|name| name.contains(class))

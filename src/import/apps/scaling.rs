@@ -106,7 +106,7 @@ fn scale(app: &mut App<'_>, scaler: &Object<'_>, metrics: Option<&str>) -> Resul
     if app.replicas.value > min {
         return Err(format!("`{name}` has already scaled up under an unknown load; {stays}"));
     }
-    // KEDA creates an HPA for each ScaledObject, so a dump has both.
+    // KEDA creates an HPA for each ScaledObject, so a dump has both objects.
     if !app.table.has("hpa") {
         let by = rate.map_or(format!("target_cpu = {cpu}"), |rate| format!("target = {rate}"));
         let served = metrics.map_or(String::new(), |name| format!(", metrics = {}", quoted(name)));
@@ -115,7 +115,8 @@ fn scale(app: &mut App<'_>, scaler: &Object<'_>, metrics: Option<&str>) -> Resul
     Ok(())
 }
 
-/// The target CPU utilization as a fraction, and the target requests per second if the autoscaler scales on those.
+/// The target CPU utilization as a fraction, and the target requests per second if the autoscaler scales on the request
+/// rate.
 fn target_metric(object: &Object<'_>) -> Option<(String, Option<u32>)> {
     let share = |at: At<'_>| {
         at.whole().filter(|percent| (1..=100).contains(percent)).map(|percent| format!("{:.2}", percent as f64 / 100.0))

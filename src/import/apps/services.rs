@@ -36,7 +36,8 @@ pub(in crate::import) enum Purpose {
 #[derive(Clone, Debug)]
 pub(in crate::import) struct Service<'a> {
     pub(in crate::import) object: Object<'a>,
-    /// Indices of the workloads, ascending. There are several if versions of an application run side by side.
+    /// Indices of the workloads, ascending. A Service selects several workloads if versions of an application run side
+    /// by side.
     pub(in crate::import) apps: Vec<usize>,
     pub(in crate::import) purpose: Purpose,
     /// The target ports that clients use, as numbers or names.
@@ -57,7 +58,7 @@ impl<'a> Service<'a> {
         self.object.at.text_at("spec.clusterIP") == Some("None")
     }
 
-    /// Whether one of its ports has this number.
+    /// Whether one of the Service's ports has this number.
     pub(in crate::import) fn has_port(&self, number: &str) -> bool {
         self.object.at.list("spec.ports").any(|port| port.text_at("port") == Some(number))
     }
@@ -100,7 +101,7 @@ pub(in crate::import) fn services<'a>(
     services
 }
 
-/// The gap for a Service that selects only `count` of a workload's pods, such as its leader.
+/// Reports as not simulated a Service that selects only `count` of a workload's pods, such as its leader.
 fn partial(service: &Object<'_>, count: usize) -> Gap {
     let message = format!(
         "{} selects only {count} of its workload's pods, but is simulated as selecting all of them",

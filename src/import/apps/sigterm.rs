@@ -7,7 +7,7 @@ use super::{App, image_name};
 use crate::import::node::At;
 use crate::import::sheet::quoted;
 
-/// A value of `on_sigterm`, from the one that drops the most requests to the one that drops the fewest.
+/// A value of `on_sigterm`, ordered from the reaction that drops the most requests to the one that drops the fewest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Reaction {
     Exit,
@@ -24,7 +24,7 @@ const UNKNOWN: Guess = Guess(Reaction::Exit, "manifests do not specify SIGTERM h
 
 /// A server that shuts down gracefully on only one specific signal.
 struct Graceful {
-    /// The names of its program and of its official images.
+    /// The names of the server's program and of its official images.
     names: &'static [&'static str],
     signal: &'static str,
 }
@@ -51,7 +51,7 @@ struct Process<'a> {
     is_pid_1: bool,
 }
 
-/// Sets `on_sigterm` to the worst reaction among the containers that serve requests.
+/// Sets `on_sigterm` to the SIGTERM reaction that drops the most requests, among the serving containers.
 pub(super) fn row(app: &mut App<'_>, servers: &[At<'_>]) {
     let is_pid_1 = !app.pod.is_set("shareProcessNamespace") && !app.pod.is_set("hostPID");
     let of_container = |container: &At<'_>| {

@@ -79,7 +79,8 @@ pub(in crate::import) fn rows<'a>(
 }
 
 /// Returns the containers that listen on one of the Services' target ports or, if none declares one, all regular
-/// containers. Native sidecars stop later, and a mesh proxy has its own `sidecar` row, so both are excluded.
+/// containers. Native sidecars stop later, and a mesh proxy has its own `sidecar` key, so neither kind of container is
+/// returned.
 pub(in crate::import) fn servers<'a>(app: &App<'a>, ports: &[&str]) -> Vec<At<'a>> {
     let mut containers: Vec<At<'a>> = app.pod.list("containers").collect();
     if !containers.iter().all(mesh::is_proxy) {

@@ -23,9 +23,9 @@ const CLOUD_DISKS: [&str; 3] = ["awsElasticBlockStore", "gcePersistentDisk", "az
 /// Where a claim's pod can run, from the least to the most restrictive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Binding {
-    /// On any node, without waiting for the volume to detach.
+    /// The pod can run on any node, without waiting for the volume to detach.
     Anywhere,
-    /// On any node, once the volume is detached from the previous one.
+    /// The pod can run on any node, once the volume is detached from the previous node.
     AnyZone,
     Zone,
     Node,
@@ -133,7 +133,7 @@ fn of_volume(volume: &Object<'_>, is_shared: bool) -> Binding {
     }
 }
 
-/// Whether all Nodes are in one zone, so that a zonal volume can move to any of them.
+/// Whether all Nodes are in one zone, so that a zonal volume can move to any node.
 fn has_one_zone(lookup: &Lookup<'_>) -> bool {
     let zone = |node: Object<'_>| node.labels().iter().find(|(key, _)| is_zone(key)).map(|(_, zone)| zone.to_string());
     lookup.all("Node").map(zone).collect::<BTreeSet<_>>().len() == 1

@@ -149,7 +149,8 @@ pub(in crate::import) fn has_ended(pod: &Object<'_>) -> bool {
     is_finished || pod.at.get("metadata.deletionTimestamp").is_some()
 }
 
-/// Whether the pod is a Helm test or hook manifest. Helm runs those to completion, so none exists during an upgrade.
+/// Whether the pod is a Helm test or hook manifest. Helm runs such pods to completion, so none exists during an
+/// upgrade.
 fn is_helm_hook(pod: &Object<'_>) -> bool {
     pod.annotation("helm.sh/hook").is_some() && pod.at.get("status.phase").is_none()
 }

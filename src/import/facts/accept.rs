@@ -14,8 +14,8 @@ const FINDING_KINDS: [&str; 3] = ["blocks", "outage", "errors"];
 impl Facts {
     /// Sets `accept` in the scenario's top-level table. `workloads` are given as `NAMESPACE/NAME`.
     ///
-    /// Returns a warning for each id that matches nothing. Unlike with `--accept`, that is not an error: closing a gap
-    /// must not fail the next run.
+    /// Returns a warning for each id that matches nothing. Unlike with `--accept`, that is not an error: fixing an
+    /// accepted problem must not fail the next run.
     pub(in crate::import) fn accept_row(
         &self,
         head: &mut Table,
@@ -31,7 +31,8 @@ impl Facts {
                 lines += &format!("  {},  # {}\n", quoted(&entry.id), escaped(&entry.reason));
                 continue;
             }
-            // Suggest a finding's id only for an entry of the same kind, not for a gap that has been closed.
+            // Suggest a finding's id only for an entry of the same kind, not for the id of unsimulated input that has
+            // since been fixed.
             let kind = entry.id.split(':').next();
             let is_finding = |id: &str| FINDING_KINDS.iter().any(|kind| id.split(':').next() == Some(kind));
             let similar = known.iter().map(String::as_str).filter(|id| id.split(':').next() == kind || !is_finding(id));

@@ -12,7 +12,7 @@ const TRAFFIC: &str = "traffic.";
 /// The `from` value of clients that run inside the cluster but not in an imported workload.
 const CLIENT_POOL: &str = "pool:clients";
 
-/// A client group, with a row for each key so that each has its own origin.
+/// A group of simulated clients, with one TOML line per key so that each value records its own source.
 struct Group {
     name: String,
     rows: Vec<Row>,
@@ -27,7 +27,7 @@ impl Group {
         group
     }
 
-    /// Splits a row `traffic.NAME = { ... }` into one row per key.
+    /// Splits the scenario line `traffic.NAME = { ... }` into one line per key.
     fn of(row: &Row) -> Option<Group> {
         let name = row.key.strip_prefix(TRAFFIC)?.to_owned();
         let mut sources = Sources::new();
@@ -58,7 +58,7 @@ impl Group {
         self.get("from")?.value.trim_matches('"').strip_prefix("app:")
     }
 
-    /// Fills in connection defaults, and returns the `traffic.NAME.KEY` rows for the workload's table.
+    /// Fills in connection defaults, and returns the `traffic.NAME.KEY` lines for the workload's table.
     fn into_rows(mut self) -> impl Iterator<Item = Row> {
         match self.get("connections").cloned() {
             None => self.set("connections", quoted("new"), Origin::guess("the facts file gives no client type")),
@@ -81,7 +81,8 @@ impl Group {
 }
 
 impl Matched<'_> {
-    /// Changes, adds and removes client groups. Returns whether one of them runs in the `clients` node pool.
+    /// Changes, adds and removes client groups as the facts file says. Returns whether any group runs in the `clients`
+    /// node pool.
     pub(in crate::import) fn client_rows(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) -> bool {
         let mut needs_pool = false;
         for (index, entry) in &self.entries {
@@ -114,7 +115,7 @@ impl Matched<'_> {
     }
 }
 
-/// The workload's client groups with the facts applied.
+/// The workload's client groups with the values from the user's facts file applied.
 fn groups(app: &App<'_>, entry: &Entry<'_>, apps: &[App<'_>]) -> Vec<Group> {
     let mut groups: Vec<Group> = app.table.rows.iter().filter_map(Group::of).collect();
     let mut names = Names::without(&groups.iter().map(|group| group.name.as_str()).collect::<Vec<_>>());

@@ -22,7 +22,7 @@ use crate::config::{Diagnostics, Sources, nearest};
 /// The name of the facts file that is read automatically if it is in the input.
 pub const FACTS_FILE: &str = "rollproof-facts.toml";
 
-/// The contents of a valid facts file. Each row is a key and a value of the scenario.
+/// The contents of a valid facts file, in which users give values that manifests lack, as scenario keys and values.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Facts {
     /// The path as the user wrote it. Empty if there is no facts file.
@@ -36,10 +36,10 @@ pub(super) struct Facts {
 #[derive(Clone, Debug)]
 struct WorkloadFacts {
     name: Name,
-    /// Facts about the workload's process, such as `start_up` and `on_sigterm`.
+    /// User-supplied values for the workload's process, such as `start_up` and `on_sigterm`.
     process: Vec<Row>,
-    /// Facts about its clients. `rps` applies only to clients that are not workloads; the other rows apply to callers
-    /// too.
+    /// User-supplied values for the workload's clients. `rps` applies only to clients that are not workloads; the other
+    /// keys also apply to calling workloads.
     clients: Vec<Row>,
     callers: Vec<CallerFacts>,
 }
@@ -58,7 +58,8 @@ struct Name {
     spot: Spot,
 }
 
-/// An entry of the facts file's `[accept]` table: the id of an accepted gap or finding, and the reason.
+/// An entry of the facts file's `[accept]` table: the id of an accepted finding or piece of unsimulated input, and the
+/// reason.
 #[derive(Clone, Debug)]
 struct Acceptance {
     id: String,
@@ -76,7 +77,7 @@ impl Facts {
         format!("{}:{}", self.file, spot.line)
     }
 
-    /// The warning for a fact that has no effect.
+    /// The warning for an entry of the facts file that has no effect.
     fn unused(&self, spot: Spot, text: String, help: impl Into<String>) -> Message {
         Message::warning(code::UNUSED_FACT, self.place(spot), text).help(help)
     }
@@ -115,8 +116,8 @@ pub(super) fn discover(paths: &[PathBuf], exclude: &[Pattern]) -> Result<Option<
 }
 
 impl Files {
-    /// Adds facts that replace the import's assumptions. `text` is the contents of a facts file, and `name` is its file
-    /// name in messages. Earlier facts are discarded.
+    /// Adds user-supplied values (facts) that replace the import's guesses. `text` is the contents of a facts file, and
+    /// `name` is its file name in messages. Earlier facts are discarded.
     ///
     /// # Errors
     /// Lists every unknown key and invalid value.
@@ -129,7 +130,7 @@ impl Files {
     }
 }
 
-/// Adds the facts in the file at `path` to `files`, and reports the errors of both together.
+/// Adds the facts file at `path` to `files`, and reports its errors together with those of the manifests.
 pub(super) fn read(files: Result<Files, Unusable>, path: &Path) -> Result<Files, Unusable> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.read(path, &problems);

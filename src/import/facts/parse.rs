@@ -16,7 +16,7 @@ const SCHEMA: u32 = 1;
 /// The value that removes a limit from the objective.
 const ANY: &str = "any";
 
-/// The values that a key accepts. They are a subset of those of the scenario's key.
+/// The values that a key of the facts file accepts: a subset of what the same key accepts in a scenario.
 #[derive(Clone, Copy, Debug)]
 enum Type {
     Choice(&'static [&'static str]),
@@ -143,7 +143,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Validates each of `keys` that the table has, and returns it as a row.
+    /// Validates each of `keys` that the table has, and returns it as a scenario `key = value` line.
     fn rows(&self, reader: &mut Reader<'_>, keys: &[(&'static str, Type)]) -> Vec<Row> {
         let row = |(key, kind): &(&'static str, Type)| {
             let item = reader.optional(key);
@@ -184,7 +184,7 @@ impl Parser<'_> {
         Some(WorkloadFacts { name, process, clients, callers })
     }
 
-    /// Reads the client keys of a workload or caller table. `inherited` are the rows of the enclosing table.
+    /// Reads the client keys of a workload or caller table. `inherited` are the keys and values of the enclosing table.
     fn clients(&self, reader: &mut Reader<'_>, inherited: &[Row]) -> Vec<Row> {
         let rows = self.rows(reader, CLIENTS);
         let has = |rows: &[Row], key: &str| rows.iter().any(|row| row.key == key);

@@ -1,4 +1,4 @@
-//! Finds the workload that each entry of a facts file names, and sets the facts about its process.
+//! Finds the workload that each entry of a facts file names, and applies the entry's start-up and shutdown values.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +10,14 @@ use crate::import::sheet::{Origin, Row};
 /// The entries of a facts file that name a workload of the input.
 pub(in crate::import) struct Matched<'f> {
     pub(super) facts: &'f Facts,
-    /// The facts about each workload, by workload index.
+    /// The facts file's entry for each workload, by workload index.
     pub(super) entries: BTreeMap<usize, Entry<'f>>,
 }
 
-/// The facts about one workload.
+/// The values that the user's facts file gives for one workload.
 pub(super) struct Entry<'f> {
     pub(super) own: &'f WorkloadFacts,
-    /// The rows of each caller, by the index of the calling workload.
+    /// The scenario keys and values for each caller, by the index of the calling workload.
     pub(super) callers: BTreeMap<usize, &'f [Row]>,
 }
 
@@ -84,7 +84,7 @@ impl<'f> Matched<'f> {
         Matched { facts, entries }
     }
 
-    /// Replaces what the import has assumed or measured about the workloads' processes.
+    /// Replaces the assumed or measured start-up and shutdown behaviour of workloads with the facts file's values.
     pub(in crate::import) fn process_rows(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
         for (index, entry) in &self.entries {
             let app = &mut apps[*index];

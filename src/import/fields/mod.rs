@@ -1,8 +1,8 @@
 //! Classifies every field of the Kubernetes kinds that the import reads, so that none is dropped silently.
 //!
-//! A field is simulated, irrelevant to upgrades, or unsupported. An unsupported field is listed in the scenario, or is a
-//! gap if it could hide a violation. A field without a rule is unsupported: it is a gap in a pod template,
-//! PodDisruptionBudget, Service or Node, and is listed elsewhere.
+//! A field is simulated, irrelevant to upgrades, or unsupported. An unsupported field is listed in the scenario, or is
+//! a gap (unsimulated input that prevents a HOLDS verdict) if it could hide a violation. A field without a rule is
+//! unsupported: it is a gap in a pod template, PodDisruptionBudget, Service or Node, and is listed elsewhere.
 
 mod annotations;
 mod common;
@@ -96,7 +96,7 @@ struct Unsupported<'a> {
     /// The keys that lead to the field, from the object's root.
     path: Vec<&'a str>,
     effect: &'static str,
-    /// The suggested fix if the field is a gap, or `None` if it is only listed.
+    /// The suggested fix if ignoring the field could hide a violation, or `None` if the field is only listed.
     fix: Option<&'static str>,
     spot: Spot,
 }

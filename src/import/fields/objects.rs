@@ -252,7 +252,8 @@ const WEBHOOKS: Schema = &[
 
 const WEBHOOK_RULE: Schema = &[
     simulated("apiGroups operations scope"),
-    // Only a webhook for evictions alone is a gap. A general policy engine lists them among many other resources.
+    // Only a webhook for evictions alone is reported as a risk. A general policy engine lists evictions among many
+    // other resources.
     gap(
         "resources",
         "this webhook exists to refuse or delay evictions, but the simulated one allows them all",

@@ -168,8 +168,8 @@ fn is_job_tracking(finalizer: At<'_>) -> bool {
     finalizer.text() == Some("batch.kubernetes.io/job-tracking")
 }
 
-/// Whether a readiness gate is that of an AWS or Google Cloud load balancer. Those only keep an old pod running until
-/// its replacement gets traffic.
+/// Whether a readiness gate is that of an AWS or Google Cloud load balancer. Such gates only keep an old pod running
+/// until its replacement gets traffic.
 fn is_load_balancer_gate(gate: At<'_>) -> bool {
     let condition = gate.text_at("conditionType").unwrap_or_default();
     condition.starts_with("target-health.") || condition == "cloud.google.com/load-balancer-neg-ready"

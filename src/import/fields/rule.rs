@@ -13,13 +13,13 @@ pub(super) enum Class {
     Simulated,
     /// Neither the field nor anything below it can change the outcome of an upgrade.
     Irrelevant,
-    /// The fields below it have their own rules. For a list, these apply to each item.
+    /// The field's children have their own rules. For a list, the rules apply to each item.
     Nested(Schema),
     /// The rest of the key, after the rule's prefix, is looked up in these rules.
     Prefixed(Schema),
-    /// Unsupported, but ignoring it is conservative or covered by an assumption, so it is only listed.
+    /// The field is unsupported but only listed, because ignoring it is conservative or an assumed value covers it.
     Listed { effect: &'static str },
-    /// Unsupported, and could hide a violation.
+    /// The field is unsupported, and ignoring it could hide a violation.
     Gap { effect: &'static str, fix: &'static str },
     /// Treated like a field without a rule. Reserves an annotation prefix in a map that allows any other key.
     Unclassified,

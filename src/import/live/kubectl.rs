@@ -13,7 +13,8 @@ use crate::import::message::{Message, code};
 use crate::import::program::{self, Output};
 use crate::import::versions::version;
 
-/// Limit for each HTTP request; kubectl lists in pages. Estimate: many times what a loaded API server needs for one.
+/// Limit for each HTTP request; kubectl lists in pages. Estimate: many times what a loaded API server needs for one
+/// page.
 const REQUEST_TIMEOUT: &str = "--request-timeout=30s";
 /// Limit for the first call. The request timeout does not cover a credential plugin that waits for a login. Estimate.
 const CONNECT_LIMIT: Duration = Duration::from_secs(120);
@@ -141,8 +142,8 @@ impl<'a> Kubectl<'a> {
         program::run(&mut command, limit, self.stop).map_err(|error| error.message("kubectl", &self.place()))
     }
 
-    /// The lines of stderr that may report a failure. An unknown line counts as one, so that an interrupted list is
-    /// never mistaken for a complete one.
+    /// The lines of stderr that may report a failure. An unknown line counts as a failure, so that an interrupted list
+    /// is never mistaken for a complete one.
     fn errors<'o>(&self, output: &'o Output) -> impl Iterator<Item = &'o str> {
         let is_harmless = |line: &str| line.is_empty() || line.starts_with("Warning:") || is_log_line(line);
         output.stderr.lines().map(str::trim).filter(move |line| !is_harmless(line) && !self.notices.contains(*line))
@@ -178,7 +179,7 @@ impl<'a> Kubectl<'a> {
     }
 }
 
-/// Whether the line has klog's header, such as `E1218 10:00:00.000000`. kubectl reports failures without one.
+/// Whether the line has klog's header, such as `E1218 10:00:00.000000`. kubectl reports failures without that header.
 fn is_log_line(line: &str) -> bool {
     let date = line.strip_prefix(['I', 'W', 'E']).and_then(|rest| rest.split_once(' '));
     date.is_some_and(|(date, _)| date.len() == "MMDD".len() && date.bytes().all(|byte| byte.is_ascii_digit()))

@@ -34,7 +34,7 @@ pub(super) struct Live {
     cluster_role: Option<String>,
 }
 
-/// The version of the API server, and where it was read.
+/// The version of the API server, and where that version was read from.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ServerVersion {
     pub(super) version: Version,

@@ -18,7 +18,7 @@ macro_rules! built_in_resources {
 /// resources, because kubectl fails on a resource that the cluster does not serve.
 pub const GATHER: &str = concat!("kubectl get ", built_in_resources!(), " -A -o yaml");
 
-/// The groups of kube-apiserver whose names contain a dot. The group of a custom resource always contains one.
+/// The groups of kube-apiserver whose names contain a dot. The group of a custom resource always contains a dot.
 /// Source: `kubectl api-resources` on Kubernetes 1.34, and its alpha groups.
 const BUILT_IN_GROUPS: [&str; 17] = [
     "admissionregistration.k8s.io",
@@ -43,7 +43,7 @@ const BUILT_IN_GROUPS: [&str; 17] = [
 /// Built-in groups that serve a second copy of another group's objects.
 const ALIAS_GROUPS: [&str; 2] = ["events.k8s.io", "extensions"];
 
-/// A custom kind or group whose lower-case name contains one of these may hold credentials.
+/// A custom kind or group whose lower-case name contains one of these words may hold credentials.
 const SECRET_WORDS: [&str; 6] = ["secret", "credential", "password", "token", "oauth", "kubeconfig"];
 
 /// Endings of custom kinds that hold key material or node bootstrap data.
@@ -75,7 +75,7 @@ pub(super) struct Resource {
 }
 
 impl Resource {
-    /// Parses a row of `kubectl api-resources`: NAME, optional SHORTNAMES, APIVERSION, NAMESPACED and KIND.
+    /// Parses an output line of `kubectl api-resources`: NAME, optional SHORTNAMES, APIVERSION, NAMESPACED and KIND.
     fn parse(row: &str) -> Option<Resource> {
         let columns: Vec<&str> = row.split_whitespace().collect();
         let [name, .., api_version, "true" | "false", kind] = columns[..] else { return None };
@@ -136,7 +136,7 @@ pub(super) struct Discovery {
 }
 
 impl Discovery {
-    /// Parses the rows of `kubectl api-resources`. `None` if a row is malformed or pods are not among them.
+    /// Parses the output of `kubectl api-resources`. `None` if a line is malformed or pods are not listed.
     pub(super) fn parse<'a>(rows: &str, unavailable_groups: impl Iterator<Item = &'a str>) -> Option<Discovery> {
         let served: BTreeSet<Resource> = rows.lines().map(Resource::parse).collect::<Option<_>>()?;
         let unavailable_groups = unavailable_groups.filter(|group| !is_skipped_group(group)).map(str::to_owned);

@@ -29,7 +29,8 @@ pub(super) fn kinds_without_pods(openapi: &[u8]) -> BTreeSet<String> {
     may_have_pods.into_iter().filter(|(_, may)| !may).map(|(kind, _)| kind).collect()
 }
 
-/// Whether a kind's schema could declare pods. An object or `spec` without listed fields is free-form, so it could.
+/// Whether a kind's schema could declare pods. An object or `spec` without listed fields is free-form, so it might
+/// declare pods.
 fn may_run_pods(object: &Value) -> bool {
     let is_free_form = |schema: &Value| schema["properties"].as_object().is_none_or(serde_json::Map::is_empty);
     let spec = &object["properties"]["spec"];

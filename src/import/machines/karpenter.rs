@@ -38,7 +38,7 @@ pub(super) fn add_pools(cluster: &mut Cluster, objects: &[Object<'_>]) {
 }
 
 /// Applies each NodePool's disruption settings to the node pools derived from it, which must already have their node
-/// counts. There can be several, because live nodes are also grouped by the labels that pods select.
+/// counts. One NodePool can yield several pools, because live nodes are also grouped by the labels that pods select.
 pub(in crate::import) fn settings(pools: &mut [Pool], objects: &[Object<'_>]) {
     let definitions = objects.iter().filter(|object| object.kind == Kind::NodePool);
     let definitions: BTreeMap<&str, At<'_>> = definitions.map(|object| (object.name, object.at)).collect_map();
@@ -62,7 +62,7 @@ pub(in crate::import) fn settings(pools: &mut [Pool], objects: &[Object<'_>]) {
         }
         let reason = "NodePool limits are ignored; a real upgrade waits if it needs more capacity than they allow";
         match limits.map(|at| Lost { field: "spec.limits".to_owned(), reason: reason.to_owned(), spot: at.spot() }) {
-            // Without Nodes the pool's size is only an assumption, so the limits are listed but are not a gap.
+            // Without Nodes the pool's size is only a guess, so the limits are listed but do not affect the verdict.
             Some(lost) if !first.nodes.is_empty() => {
                 first.lose_as_gap(lost, "raise the limits, or check that they leave room for replacement nodes");
             }
@@ -71,8 +71,8 @@ pub(in crate::import) fn settings(pools: &mut [Pool], objects: &[Object<'_>]) {
     }
 }
 
-/// Whether a NodePool's limits could block a replacement node. CPU and memory limits cannot if they allow twice the
-/// current nodes.
+/// Whether a NodePool's limits could block a replacement node. CPU and memory limits cannot block one if they allow
+/// twice the current nodes.
 fn may_bind(limits: At<'_>, parts: &[&mut Pool]) -> bool {
     let (cpu, memory) = cpu_and_memory(Some(limits));
     let needed = |size: fn(&Pool) -> Option<u32>| -> u64 {

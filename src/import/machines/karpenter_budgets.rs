@@ -29,8 +29,8 @@ struct Scheduled {
     origin: Origin,
 }
 
-/// Reads a NodePool's disruption budgets. `size` is its node count. If it `is_split` into several node pools, each may
-/// use the whole budget, because Karpenter could take all its nodes from one of them.
+/// Reads a NodePool's disruption budgets. `size` is the NodePool's node count. If the NodePool `is_split` into several
+/// node pools, each may use the whole budget, because Karpenter could take all its nodes from one pool.
 pub(super) fn read(node_pool: Option<At<'_>>, size: u32, is_split: bool) -> Budgets {
     let mut found = Budgets::default();
     let (mut always, mut scheduled) = (Vec::new(), None);
@@ -89,7 +89,8 @@ fn amount(at: At<'_>) -> Option<IntOrPercent> {
     text.parse().map(IntOrPercent::Int).ok().or_else(|| whole_percentage(text).ok())
 }
 
-/// Reads a cron schedule with a fixed time of day. One for certain weekdays counts as daily if it lasts under a day.
+/// Reads a cron schedule with a fixed time of day. A schedule for certain weekdays counts as daily if it lasts under a
+/// day.
 fn daily(budget: At<'_>, nodes: IntOrPercent) -> Option<Scheduled> {
     let lasts = span(budget.text_at("duration")?).ok()?;
     let cron = match budget.text_at("schedule")? {

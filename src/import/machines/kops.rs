@@ -182,7 +182,7 @@ fn cluster_settings(
     rows
 }
 
-/// Returns the row `max_surge = 0` if the Cluster, or else a Node, names a cloud other than AWS.
+/// Returns the scenario line `max_surge = 0` if the Cluster, or else a Node, names a cloud other than AWS.
 fn without_surge(definition: Option<&Object<'_>>, objects: &[Object<'_>]) -> Option<Row> {
     let of_node =
         || objects.iter().filter(|object| object.kind == Kind::Node).find_map(|node| node.at.get("spec.providerID"));

@@ -40,7 +40,7 @@ pub(super) struct Cluster {
     pub(super) master_nodes: Vec<LiveNode>,
     pub(super) pools: Vec<Pool>,
     pub(super) strategy: Option<Strategy>,
-    /// Additional rows of `[cluster]`, with dotted keys for its subtables.
+    /// Additional TOML lines of `[cluster]`, with dotted keys for its subtables.
     pub(super) settings: Vec<Row>,
     pub(super) lost: Vec<Lost>,
     /// The `[[actor]]` tables, such as the one for the cluster autoscaler.
@@ -77,7 +77,7 @@ pub(super) struct Pool {
     pub(super) group: Option<String>,
     /// The pool's upgrade tool, with the settings that the input gives for this pool.
     pub(super) tool: Option<Strategy>,
-    /// Additional rows of the pool's `[[node_pool]]` table.
+    /// Additional TOML lines of the pool's `[[node_pool]]` table.
     pub(super) rows: Vec<Row>,
     /// The node count. If `None`, it is estimated from the pods' requests.
     pub(super) count: Option<Known<u32>>,
@@ -113,7 +113,8 @@ impl Strategy {
 }
 
 impl Pool {
-    /// Lists a setting that is not simulated, and makes it a gap because it could hide a stalled or harmful upgrade.
+    /// Lists a setting as not simulated, and as a gap that prevents a HOLDS verdict because it could hide a stalled or
+    /// harmful upgrade.
     pub(super) fn lose_as_gap(&mut self, lost: Lost, fix: &str) {
         self.gaps.push(Gap::of_pool(&self.name, &lost, fix));
         self.lost.push(lost);

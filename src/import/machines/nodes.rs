@@ -53,7 +53,7 @@ const NOT_READY: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.i
 struct Machine<'a> {
     labels: Labels<'a>,
     taints: Vec<Taint>,
-    /// The millicores and MiB that each of its static pods requests.
+    /// The millicores and MiB that each of the node's static pods requests.
     static_pods: Vec<(u32, u32)>,
     object: Object<'a>,
 }

@@ -38,9 +38,9 @@ pub(super) fn read(objects: &[Object<'_>]) -> Cluster {
     cluster
 }
 
-/// The lowest etcd major version. An image with a lower one is tagged with its distribution's Kubernetes version.
+/// The lowest etcd major version. An image with a lower version is tagged with its distribution's Kubernetes version.
 const ETCD_MAJOR: u16 = 2;
-/// The control plane's components. A static pod is named after one, and its mirror pod also after its node.
+/// The control plane's components. A static pod is named after its component, and its mirror pod also after its node.
 const CONTROL_PLANE: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"];
 /// Other programs that installers run as static pods.
 const HELPERS: [&str; 2] = ["kube-proxy", "kube-vip"];

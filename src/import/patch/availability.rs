@@ -84,7 +84,8 @@ impl<'a> Planner<'_, 'a> {
         Ok(Steps::of(autoscaler, self.raise(&autoscaler, max, count, "Leaves room for another replica.")))
     }
 
-    /// Changes the workload's own PodDisruptionBudget, or adds one. The API server refuses to evict a pod that has two.
+    /// Changes the workload's own PodDisruptionBudget, or adds one. The API server refuses to evict a pod that has two
+    /// PDBs.
     pub(super) fn budget(&self, app: &App<'a>, fields: &Fields) -> Result<Steps<'a>, Obstacle> {
         if let Some(own) = app.budget {
             return self.change_budget(own, fields);

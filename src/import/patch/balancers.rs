@@ -136,7 +136,7 @@ impl<'a> Planner<'_, 'a> {
     }
 
     /// Labels the workload's Namespace to enable AWS readiness gates. A patch never adds the Namespace, because
-    /// deleting the kustomization would then delete everything in it.
+    /// deleting the kustomization would then delete everything in the Namespace.
     fn readiness_gate(&self, subject: &Subject<'_, 'a>) -> Result<Steps<'a>, Obstacle> {
         let (workload, [controller_label, auto_mode_label]) = (subject.app.object, GATE_LABELS);
         let is_auto_mode = |object: &Object<'_>| {

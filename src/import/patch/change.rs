@@ -14,8 +14,8 @@ pub(crate) struct Request {
     pub(crate) value: String,
 }
 
-/// A change of a workload. Durations are in seconds. Changes are planned in the order of the variants, so that one can
-/// build on another.
+/// A change of a workload. Durations are in seconds. Changes are planned in the order of the variants, so that one
+/// change can build on another.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Change {
     Replicas(u64),

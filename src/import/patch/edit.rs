@@ -161,7 +161,7 @@ impl<'a> Edited<'a> {
         edit.path.find(object).map_or(Yaml::Null, Yaml::of) != edit.value
     }
 
-    /// Applies an edit. It replaces an earlier edit of the same field.
+    /// Applies an edit. The edit replaces an earlier edit of the same field.
     pub(super) fn add(&mut self, edit: Edit) {
         edit.apply(&mut self.node);
         match self.edits.iter_mut().find(|known| known.path == edit.path && !edit.path.0.contains(&Step::End)) {
@@ -187,7 +187,8 @@ impl<'a> Edited<'a> {
         if let (true, Yaml::Map(entries)) = (self.is_built_in(), patch) { Some(entries) } else { None }
     }
 
-    /// The edits as a JSON patch. It fails instead of changing another container if the containers are reordered.
+    /// The edits as a JSON patch. The patch fails instead of changing another container if the containers are
+    /// reordered.
     pub(super) fn json_patch(&self) -> Yaml {
         let (mut node, mut operations, mut tested) = (self.object.at.node.clone(), Vec::new(), Vec::new());
         for edit in &self.edits {

@@ -23,9 +23,9 @@ pub(crate) struct ObjectFile {
     pub(crate) text: String,
     /// The kind and name of the object.
     pub(crate) title: String,
-    /// The arguments with which kubectl applies the file. Its path follows them.
+    /// The arguments with which kubectl applies the file. The file's path comes after these arguments.
     pub(crate) kubectl: Vec<String>,
-    /// Whether applying it replaces running pods.
+    /// Whether applying the file replaces running pods.
     pub(crate) restarts_pods: bool,
     /// The file's entry in the kustomize component's `patches`. `None` for a new object.
     entry: Option<Yaml>,

@@ -71,7 +71,7 @@ pub(crate) struct Draft {
     pub(crate) sources: Vec<String>,
 }
 
-/// Plans the patches for `requests`. They use no field that is newer than Kubernetes `version`.
+/// Plans the patches for `requests`. The patches use no field that is newer than Kubernetes `version`.
 ///
 /// # Errors
 /// If the input cannot be imported.
@@ -123,7 +123,7 @@ fn rolled_out(edited: &Edited<'_>) -> Node {
     node
 }
 
-/// Replaces the objects in `copy`, a clone of `original`. They are identified by their address in `original`.
+/// Replaces the objects in `copy`, a clone of `original`. Objects are identified by their address in `original`.
 fn replace(original: &Node, copy: &mut Node, replacements: &BTreeMap<*const Node, &Node>) {
     if let Some(replacement) = replacements.get(&std::ptr::from_ref(original)) {
         return copy.clone_from(replacement);

@@ -239,7 +239,7 @@ fn deployer_note(object: &Object<'_>) -> Option<&'static str> {
     marked.or(is_helm.then_some(&DEPLOYERS[0])).map(|(_, note)| *note)
 }
 
-/// Returns a warning if changing the pod template would not replace all pods, or would stop them all at once.
+/// Returns a warning if changing the pod template would not replace all pods, or would stop all pods at once.
 fn rollout_note(workload: &Object<'_>) -> Option<&'static str> {
     let is_held_back = workload.kind == Kind::ReplicaSet
         || workload.at.is_set("spec.paused")

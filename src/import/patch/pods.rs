@@ -107,7 +107,7 @@ impl<'a> Planner<'_, 'a> {
         Ok(Steps::of(app.object, edits).noting(note))
     }
 
-    /// [`Planner::pre_stop`] chooses the handler, so this only checks that it wrote the hooks.
+    /// [`Planner::pre_stop`] chooses the handler, so this only checks that the hooks were written.
     pub(super) fn pre_stop_kind(&self, subject: &Subject<'_, 'a>) -> Result<Steps<'a>, Obstacle> {
         let (before, after) = (subject.app.object.at, self.current(&subject.app.object));
         let hook = |server: &Server<'_>, at| Path::container(server.index, "lifecycle.preStop").find(at).map(Yaml::of);
@@ -219,7 +219,8 @@ fn pod_annotation(name: &str) -> Path {
     Path::new("spec.template.metadata.annotations").key(name)
 }
 
-/// Makes a hook of the form `sh -c SCRIPT` sleep first. A sleep at its end could run after the server has stopped.
+/// Makes a hook of the form `sh -c SCRIPT` sleep first. A sleep at the script's end could run after the server has
+/// stopped.
 fn extend_hook(server: Server<'_>, hook: At<'_>, seconds: u64) -> Option<HookEdits> {
     let slept = match hooks::hook(hook) {
         Hook::Sleeps { millis, .. } => millis / 1000,
@@ -261,7 +262,8 @@ struct Probe {
 /// The handler and timeout of a probe, if it has one of these handlers and can be copied.
 fn copied_check(probe: At<'_>, handlers: &[&str]) -> Option<Vec<Entry>> {
     let (key, handler) = handlers.iter().find_map(|key| Some((key, probe.key(key)?)))?;
-    // Command arguments stay strings even if they look like numbers. An empty one was too long for the parser to keep.
+    // Command arguments stay strings even if they look like numbers. An empty argument was too long for the parser to
+    // keep.
     let command: Vec<&str> =
         handler.list("command").map(|word| word.text().filter(|it| !it.is_empty())).collect::<Option<_>>()?;
     let handler = if command.is_empty() { Yaml::of(handler) } else { Yaml::map([("command", Yaml::texts(command))]) };

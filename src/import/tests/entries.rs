@@ -37,7 +37,7 @@ fn gateway(class: &str) -> String {
         )
 }
 
-/// The `load_balancer` rows of `web`, given these objects beside its Deployment.
+/// The `load_balancer` scenario lines of `web`, given these objects beside its Deployment.
 fn balancer(objects: &[&str]) -> String {
     let found = imported(&(deployment("", "") + &objects.concat()));
     let rows = found.tables.iter().filter(|table| table.header == "[app.web]").flat_map(|table| &table.rows);

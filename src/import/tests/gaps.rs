@@ -1,4 +1,5 @@
-//! Tests of which unsupported input becomes a gap, which is only listed, and which is not reported.
+//! Tests of which unsupported input becomes a gap (which prevents a HOLDS verdict), which is only listed, and which is
+//! not reported.
 
 use super::{
     Files, Imported, Options, Wanted, deployment, import, imported, imported_with, loses, service, value, workload,

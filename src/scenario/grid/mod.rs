@@ -81,7 +81,7 @@ struct Draft {
     ignored: Vec<Place>,
 }
 
-/// Builds the variants of `base`, in the order of [`Grid::cells`]. There are none if nothing is varied.
+/// Builds the variants of `base`, in the order of [`Grid::cells`]. There are no variants if nothing is varied.
 ///
 /// # Errors
 /// If the grid has more than [`MAX_VARIANTS`] variants, or with the problems of all invalid variants.
@@ -253,7 +253,7 @@ fn finish(
 }
 
 /// Merges the variants' problems without duplicates. Unless all `total` variants have a problem, its message names the
-/// first that does.
+/// first variant that has it.
 fn merged(errors: &[(String, Vec<Problem>)], total: usize) -> Diagnostics {
     let mut distinct: BTreeMap<(Place, &str), (&Problem, Vec<&str>)> = BTreeMap::new();
     for (name, problems) in errors {

@@ -261,7 +261,8 @@ fn class_of(app: &PodKeys) -> Class<'_> {
     (&app.node_selector, &app.tolerations)
 }
 
-/// All labels of a listed node. Its own override its group's, and both override those that follow from name and zone.
+/// All labels of a listed node. The node's own labels override its group's, which override the labels derived from its
+/// name and zone.
 fn node_labels(group: &GroupKeys, node: &NodeKeys) -> Labels {
     let names = [HOSTNAME, NODE_NAME].map(|key| (key.to_owned(), node.name.name.clone()));
     let zone = node.zone.clone().map(|zone| (ZONE.to_owned(), zone));

@@ -20,7 +20,7 @@ pub(super) use quota::quotas;
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Item, Place, Problem, Reader, code, nearest};
 
-/// Reads optional keys and remembers the given ones for the resolved scenario.
+/// Reads optional keys and remembers those that the scenario sets, for the resolved scenario.
 struct Keys<'r, 'a> {
     reader: &'r mut Reader<'a>,
     lines: Vec<String>,

@@ -21,7 +21,7 @@ pub(in crate::scenario) struct GroupKeys {
     /// `None` if the key is absent.
     pub(super) taints: Option<Vec<Taint>>,
     pub(super) nodes: Vec<NodeKeys>,
-    /// The given keys as lines of TOML.
+    /// The keys that the scenario sets, as lines of TOML.
     pub(in crate::scenario) lines: Vec<String>,
 }
 

@@ -20,7 +20,7 @@ pub(super) const POLICIES: [(&str, bool); 2] = [("Honor", true), ("Ignore", fals
 /// A workload's scheduling constraints and initial pods, with names not yet resolved.
 #[derive(Clone, Debug)]
 pub(in crate::scenario) struct PodKeys {
-    /// A node must match one of these, if there are any.
+    /// A node must match one of these selectors, if there are any.
     pub(super) node_selector: Vec<Selector>,
     pub(super) tolerations: Vec<Toleration>,
     pub(super) host_ports: Vec<String>,
@@ -32,7 +32,7 @@ pub(in crate::scenario) struct PodKeys {
     pub(super) spreads: Vec<SpreadKeys>,
     pub(super) pods: Vec<InitialPodKeys>,
     pub(super) pods_place: Place,
-    /// The given keys as lines of TOML.
+    /// The keys that the scenario sets, as lines of TOML.
     pub(in crate::scenario) lines: Vec<String>,
 }
 
