@@ -50,8 +50,9 @@ use super::advise::{Advice, Came, Needed, Remains};
 use super::batch::{Crew, Failed, Work, caught};
 use super::review::{self, Review};
 use super::search::ENUMERATED_SEED;
+use crate::base::ColdSort;
 #[cfg(feature = "cli")]
-use crate::base::{ColdSort, Version};
+use crate::base::Version;
 use crate::config::Setting;
 use crate::import::patch::{Draft, Outcome as Planned, Request, SCRIPT, draft, folder};
 use crate::import::{Files, Imported, Options, Unusable, import};
@@ -107,8 +108,8 @@ pub struct Verified {
     /// The result with only the patch applied.
     #[serde(flatten)]
     pub patch_only: Trial,
-    /// The result with the manual changes too. `None` if there are none, or if they do not apply to the patched
-    /// scenario.
+    /// The result with the manual changes too. `None` if there are no manual changes, or if they do not apply to the
+    /// patched scenario.
     pub with_manual: Option<Trial>,
 }
 
@@ -127,7 +128,7 @@ pub struct Trial {
     pub affected: Vec<String>,
     /// Why the verdict is not `holds`. The wording may change between releases.
     pub reason: Option<String>,
-    /// The gaps and assumptions that limit the verdict.
+    /// The unsimulated input and assumed values that limit the verdict.
     #[serde(skip)]
     pub caveats: Caveats,
     /// The problems that the run with `seed` shows.
@@ -252,7 +253,8 @@ impl Sample {
 }
 
 impl Trial {
-    /// Overrides the verdict of the advice, which came from an edited scenario, if the patched manifests give another.
+    /// Overrides the verdict of the advice, which came from an edited scenario, if the patched manifests give another
+    /// verdict.
     pub fn correct(&self, advice: &mut Advice) {
         advice.out_of_time |= self.figures.seeds < advice.after.seeds;
         // If time ran out, the search may have failed on a seed that this trial did not simulate.
