@@ -1,6 +1,6 @@
 //! Command-line interface: the only layer that parses arguments, writes files and uses the terminal.
 //!
-//! Results go to stdout through [`terminal::Terminal`], and everything else to stderr. [`exit::Exit`] lists the exit
+//! Results go to stdout through `terminal::Terminal`, and everything else to stderr. `exit::Exit` lists the exit
 //! codes.
 
 mod advise;
