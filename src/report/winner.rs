@@ -36,7 +36,10 @@ pub(super) fn reasons(found: &Comparison) -> Vec<String> {
     let mut sentences = vec![format!("{subject} {}.", summary(first, found.seeds))];
     sentences.extend(first.risk.as_ref().map(|risk| match risk.flaw_total {
         Some(chance) => format!("With one fault it still has {}.", flaws(risk.flaws.len(), chance)),
-        None => "With one fault it has no flaw.".to_owned(),
+        None => match found.fault_kinds[..] {
+            [kind] => format!("With one {kind} fault it has no flaw."),
+            ref kinds => format!("With one fault of the {} tested kinds it has no flaw.", kinds.len()),
+        },
     }));
     if let (Some(second), Some(lead)) = (found.rows.get(1), &found.lead)
         && found.ties.first().is_none_or(|tie| tie.name != second.name)
@@ -93,7 +96,9 @@ pub(super) fn cautions(found: &Comparison) -> Vec<String> {
             "The risk under one fault could not be measured for {names}. `rollproof prove` on that variant says why."
         )
     });
-    [missed, skipped, unmeasured, defaults, ignored].into_iter().flatten().collect()
+    let partial =
+        found.fault_invariants.as_ref().map(|laws| format!("The runs with faults check only {}.", listed(laws)));
+    [missed, skipped, unmeasured, partial, defaults, ignored].into_iter().flatten().collect()
 }
 
 fn on_seeds(some: u64, all: u64) -> String {
@@ -137,7 +142,7 @@ pub(super) fn usual_failure(row: &Row) -> Option<Ending> {
     failures.max_by_key(|(_, seeds)| **seeds).map(|(ending, _)| *ending)
 }
 
-/// Says why a variant ranks behind the first, as a phrase that follows its name.
+/// Says why a variant ranks behind the top-ranked variant, as a phrase that follows its name.
 fn disadvantage(row: &Row, lead: &Difference, seeds: u64) -> Option<String> {
     match lead.figure {
         Figure::Refuted if row.refuted > 0 => {
@@ -183,7 +188,7 @@ fn cheaper(found: &Comparison, first: &Row) -> Option<String> {
     })
 }
 
-/// The best safe variant whose etcd tolerates more failures than the first one's.
+/// The best safe variant whose etcd tolerates more failures than that of the top-ranked variant.
 fn more_tolerant(found: &Comparison, first: &Row) -> Option<String> {
     let own = first.quorum_margin?;
     let is_safe = |row: &&Row| row.always_holds() && row.upgraded() == found.seeds;
@@ -195,7 +200,7 @@ fn more_tolerant(found: &Comparison, first: &Row) -> Option<String> {
     ))
 }
 
-/// Why a variant is tied with the first, and what differs nevertheless.
+/// Why a variant is tied with the top-ranked variant, and what differs nevertheless.
 fn tie(found: &Comparison, tie: &Tie) -> String {
     let label = found.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
     let reason = tie.ranked_by.as_ref().map_or_else(|| "all ranking criteria are equal".to_owned(), insignificant);
