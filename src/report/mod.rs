@@ -59,6 +59,7 @@ pub mod rare_text;
 pub mod replay;
 #[cfg(feature = "cli")]
 pub mod risk_plot;
+#[cfg(feature = "cli")]
 pub mod sweep_plot;
 #[cfg(feature = "cli")]
 pub mod text;
@@ -107,6 +108,7 @@ mod probed;
 mod reasons;
 #[cfg(feature = "cli")]
 mod risk_text;
+#[cfg(feature = "cli")]
 mod rows;
 #[cfg(test)]
 mod sample;
