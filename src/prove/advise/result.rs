@@ -58,13 +58,17 @@ pub struct Needed {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Fix {
-    /// The problem before the changes. Its `fix` lists them in words.
+    /// The problem before the changes. Its `fix` lists the changes in words.
     #[serde(flatten)]
     pub finding: Finding,
     /// The [`Needed::path`] of each change.
     pub paths: Vec<String>,
     /// Whether the problem occurs only if pods start more slowly, or exit sooner, than assumed.
     pub only_with_slow_start: bool,
+    /// If set, the problem was not observed in this workload but in the named one, which is configured alike. Only
+    /// advice for large clusters, which is tested on few seeds, has such fixes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub observed_in: Option<ObjectName>,
 }
 
 /// A problem that no change removes.
@@ -72,7 +76,7 @@ pub struct Fix {
 pub struct Remains {
     /// The name of the workload or of the invariant.
     pub of: String,
-    /// The cause and the obstacle.
+    /// The problem's cause, and why no change removes the problem.
     pub why: String,
 }
 
@@ -99,7 +103,7 @@ pub struct Advice {
     pub strategy: String,
     /// The verdict on the scenario with the changes.
     pub verdict: Verdict,
-    /// The gaps and assumptions that limit the result.
+    /// The unsimulated input and assumed values that limit the result.
     #[serde(flatten)]
     pub caveats: Caveats,
     /// Problems that the cluster had before the upgrade.
@@ -114,16 +118,16 @@ pub struct Advice {
     /// The results with one injected fault. `None` if they were not requested, or the scenario fails without faults.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub with_faults: Option<super::WithFaults>,
-    /// The changes, those for the worst problem first.
+    /// The advised changes, starting with the changes for the worst problem.
     pub changes: Vec<Needed>,
-    /// The same changes, grouped by the problem that they are for.
+    /// The advised changes, grouped by the problem that they fix.
     pub fixes: Vec<Fix>,
     /// The problems that remain after the changes, worst first.
     pub findings: Vec<Finding>,
-    /// The same problems in short, and any simulation limit that was reached.
+    /// A summary of each remaining problem, and any simulation limit that was reached.
     pub remains: Vec<Remains>,
     /// The workloads that would still drop requests of keep-alive clients, or requests in flight, unless their own code
-    /// shuts down gracefully. Manifests do not show whether it does.
+    /// shuts down gracefully. Manifests do not show whether the code does.
     pub application_changes: Vec<ObjectName>,
     /// Whether the time budget ran out, so that there may be more to fix or fewer seeds were simulated.
     pub out_of_time: bool,
@@ -142,7 +146,7 @@ impl Advice {
     }
 }
 
-/// The results of a candidate for one workload or invariant, with slow start-ups if those fail more often.
+/// The results of a candidate fix for one workload or invariant, with slow start-ups if those fail more often.
 pub(super) fn came_of(subject: &Subject, state: &State) -> Came {
     let of = |tried: &Tried| {
         let evidence = tried.problems.get(subject).map(|problem| &problem.evidence);
@@ -222,7 +226,7 @@ impl Search<'_, '_, '_, '_> {
         })
     }
 
-    /// The changes in effect, by problem and as one list, both worst problem first.
+    /// The changes in effect, by problem and as one list, each ordered worst problem first.
     fn fixes(&self, given: &Scenario, unchanged: &State, state: &State) -> (Vec<Fix>, Vec<Needed>) {
         let mut changes: BTreeMap<String, &Change> =
             search::changes(&state.steps).into_iter().map(|change| (change.path(), change)).collect_map();
@@ -236,8 +240,14 @@ impl Search<'_, '_, '_, '_> {
             let usual = unchanged.usual.problems.get(subject);
             let finding = located(&self.survey, given, usual.or(self.original.get(subject))?);
             let fix = remedies::summary(paths.iter().filter_map(|path| changes.get(path).copied()));
-            let only_with_slow_start = usual.is_none() && unchanged.slow.problems.contains_key(subject);
-            Some(Fix { finding: Finding { fix, ..finding }, paths, only_with_slow_start })
+            let example = self.peers.get(subject).copied().filter(|_| usual.is_none());
+            let observed = example.map_or_else(|| subject.clone(), Subject::Workload);
+            let only_with_slow_start =
+                !unchanged.usual.problems.contains_key(&observed) && unchanged.slow.problems.contains_key(&observed);
+            let observed_in = example.map(|app| self.survey.plan.object(app).clone());
+            let problem = observed_in.as_ref().map(|other| format!("same risk as {}", other.qualified()));
+            let finding = Finding { fix, problem: problem.unwrap_or_else(|| finding.problem.clone()), ..finding };
+            Some(Fix { finding, paths, only_with_slow_start, observed_in })
         };
         let mut fixes: Vec<Fix> = paths.into_iter().filter_map(fix).collect();
         fixes.cold_sort_by_key(|fix| (fix.only_with_slow_start, findings::rank(&fix.finding)));

@@ -3,8 +3,11 @@
 //! Workloads are nearly independent, so each round changes all of them at once and reads the result per workload. The
 //! number of runs therefore depends on how many kinds of problem there are, and not on the number of workloads.
 
+use std::cell::RefCell;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::peers::{self, Presumed};
 use super::trials::{Trials, Tried, if_healthy, with_slow_start};
 use crate::base::Span;
 use crate::prove::batch::Failed;
@@ -13,12 +16,12 @@ use crate::prove::remedies::{Change, Remedy, Survey, change};
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 
-/// The most rounds of remedies. Each uncovers the problems that the previous ones hid.
+/// The most rounds of remedies. Each round uncovers problems that were hidden by the problems fixed before.
 const ROUNDS_MAX: usize = 12;
-/// The most values that are tried for one key.
+/// The most values that are tried for one scenario key.
 const VALUES_MAX: usize = 3;
-/// A change counts as helping only if the time at risk without it exceeds 1.5 times that with it, plus this margin. An
-/// estimate of the noise between two runs that differ in unrelated settings.
+/// A change counts as helping only if the time at risk without the change exceeds 1.5 times the time with it, plus this
+/// margin. An estimate of the noise between two runs that differ in unrelated settings.
 const NOISE: Span = Span::millis(100);
 
 /// Changes that are made and removed together.
@@ -39,7 +42,7 @@ pub(super) struct State {
     pub(super) blockers: BTreeMap<AppId, Problem>,
     /// The scenario with the steps applied and without the `blockers`.
     pub(super) plan: Scenario,
-    /// `plan` with slow pod start-ups, if any workload is to be tested with them.
+    /// `plan` with slow pod start-ups, if any workload is to be tested that way.
     pub(super) slow_plan: Option<Scenario>,
     pub(super) usual: Tried,
     pub(super) slow: Tried,
@@ -73,40 +76,73 @@ fn is_worse(one: Option<&Problem>, other: Option<&Problem>) -> bool {
     })
 }
 
+/// What distinguishes the runs of one candidate from those of another.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    /// The value of each changed path.
+    values: BTreeMap<String, String>,
+    /// The workloads that the changes are for.
+    changed: BTreeSet<AppId>,
+    blockers: Vec<AppId>,
+}
+
+/// A candidate's results on the first seeds of the search.
+#[derive(Clone, Default)]
+struct Simulated {
+    usual: Tried,
+    slow: Tried,
+}
+
 /// The state of the search for fixes to one scenario.
 pub(super) struct Search<'p, 'c, 'a, 'w> {
     pub(super) trials: Trials<'p, 'c, 'a, 'w>,
     pub(super) survey: Survey<'p>,
     /// The scenario keys that must not change (`--keep`).
     keep: &'p [String],
-    /// The seeds on which candidates are compared.
+    /// The seeds on which candidate fixes are compared. Seeds are only ever appended.
     pub(super) seeds: Vec<u64>,
-    /// The values that were tried, by path.
+    simulated: RefCell<BTreeMap<Candidate, Simulated>>,
+    /// Whether a standard fix is also applied to the workloads that are configured alike.
+    pub(super) fixes_peers: bool,
+    /// The subjects that were changed for that reason, each with the workload that showed the problem.
+    pub(super) peers: BTreeMap<Subject, AppId>,
+    /// The values that were tried, by scenario key.
     tried: BTreeMap<String, Vec<String>>,
     /// The problem of each workload or invariant before any change was made for it.
     pub(super) original: BTreeMap<Subject, Problem>,
     /// The workloads and invariants whose changes were withdrawn, each with the reason.
     pub(super) withdrawn: BTreeMap<Subject, String>,
-    /// The fault kinds that each candidate must also tolerate.
+    /// The fault kinds that each candidate fix must also tolerate.
     pub(super) fault_kinds: Vec<&'static crate::fault::FaultEntry>,
 }
 
 impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
     pub(super) fn new(plan: &'p Scenario, trials: Trials<'p, 'c, 'a, 'w>, keep: &'p [String], seed: u64) -> Self {
-        let (tried, original, withdrawn, fault_kinds) = Default::default();
-        Search { trials, survey: Survey::new(plan), keep, seeds: vec![seed], tried, original, withdrawn, fault_kinds }
+        Search {
+            trials,
+            survey: Survey::new(plan),
+            keep,
+            seeds: vec![seed],
+            simulated: RefCell::default(),
+            fixes_peers: false,
+            peers: BTreeMap::new(),
+            tried: BTreeMap::new(),
+            original: BTreeMap::new(),
+            withdrawn: BTreeMap::new(),
+            fault_kinds: Vec::new(),
+        }
     }
 
     pub(super) fn is_out_of_time(&self) -> bool {
         self.trials.crew.over()()
     }
 
-    /// Simulates the unchanged scenario. Unlike a candidate, it must be able to run.
+    /// Simulates the unchanged scenario. Unlike for a candidate fix, a failure to run is an error.
     pub(super) fn unchanged(&self) -> Result<State, Failed> {
         self.simulate(self.survey.plan.clone(), Vec::new(), BTreeMap::new())
     }
 
-    /// Simulates a candidate; `None` if the scenario is invalid or never healthy with it.
+    /// Simulates a candidate set of changes. `None` if they make the scenario invalid or the cluster never healthy.
     pub(super) fn evaluate(
         &self,
         steps: Vec<Step>,
@@ -123,14 +159,25 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
         let is_tested = |app: &AppId| changed.contains(app) || self.survey.is_start_up_assumed(*app);
         let served = plan.spec.apps.ids().filter(|app| self.survey.has_clients(*app));
         let slow_plan = with_slow_start(&plan, served.filter(is_tested));
-        let slow_seeds = if slow_plan.is_some() { &self.seeds[..] } else { &[] };
-        let [usual, slow] =
-            self.trials.run([(&plan, &self.seeds), (slow_plan.as_ref().unwrap_or(&plan), slow_seeds)])?;
+        let values = changes(&steps).into_iter().map(|change| (change.path(), change.value.clone())).collect();
+        let candidate = Candidate { values, changed, blockers: blockers.keys().copied().collect() };
+        let Simulated { usual, slow } = self.results(candidate, &plan, slow_plan.as_ref())?;
         let mut both = usual.clone();
         both.add_problems(slow.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
         both.add_problems(self.fault_problems(&plan)?);
         both.problems.retain(|subject, _| subject.workload().is_none_or(|app| !blockers.contains_key(&app)));
         Ok(State { steps, blockers, plan, slow_plan, usual, slow, problems: both.problems })
+    }
+
+    /// Simulates a candidate on those of the search's seeds on which it has not run yet.
+    fn results(&self, candidate: Candidate, plan: &Scenario, slow: Option<&Scenario>) -> Result<Simulated, Failed> {
+        let mut known = self.simulated.borrow().get(&candidate).cloned().unwrap_or_default();
+        let seeds = &self.seeds[known.usual.came.seeds as usize..];
+        let [usual, slow] = self.trials.run([(plan, seeds), slow.map_or((plan, &[]), |slow| (slow, seeds))])?;
+        known.usual.add(usual);
+        known.slow.add(slow);
+        self.simulated.borrow_mut().insert(candidate, known.clone());
+        Ok(known)
     }
 
     /// Applies remedies until none is left to try, then removes those that do not help. If time runs out, returns the
@@ -168,6 +215,9 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
                 None => stuck.push(problem),
             }
         }
+        if self.fixes_peers {
+            added.extend(self.steps_for_peers(&survey, state));
+        }
         let mut is_changed = !added.is_empty();
         for problem in stuck {
             if self.is_new_and_lasting(problem) && kept.iter().any(|step| step.subject == problem.subject) {
@@ -204,6 +254,23 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
         self.admit(base, &added, &|_| true, why).map(Some)
     }
 
+    /// The standard fixes for the workloads that are configured like one with a problem.
+    fn steps_for_peers(&mut self, survey: &Survey<'_>, state: &State) -> Vec<Step> {
+        let mut steps = Vec::new();
+        for Presumed { problem, observed_in } in peers::presumed(survey, &state.problems) {
+            let subject = problem.subject.clone();
+            let step = self.next_step(&subject, survey.remedy(subject.workload(), &problem.causes));
+            let is_blocker = subject.workload().is_some_and(|app| state.blockers.contains_key(&app));
+            let Some(step) = step.filter(|step| step.is_standard && !is_blocker) else { continue };
+            steps.push(step);
+            if let Entry::Vacant(original) = self.original.entry(subject.clone()) {
+                original.insert(problem);
+                self.peers.insert(subject, observed_in);
+            }
+        }
+        steps
+    }
+
     /// The first part of a remedy that is allowed and has not been tried.
     fn next_step(&self, subject: &Subject, remedy: Remedy) -> Option<Step> {
         if self.withdrawn.contains_key(subject) {
@@ -227,7 +294,7 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
             .any(|kept| path.strip_prefix(kept).is_some_and(|rest| rest.is_empty() || rest.starts_with('.')))
     }
 
-    /// Leaves out the changes that the user ruled out, and those that would be useless or invalid without them.
+    /// Leaves out the changes that `--keep` forbids, and any change that is useless or invalid without a forbidden one.
     fn allowed(&self, mut changes: Vec<Change>) -> Vec<Change> {
         let lacks = |setting| changes.iter().any(|change| change.setting == setting && self.is_kept(change));
         let lacks_replica = lacks(change::REPLICAS) || lacks(change::HPA_MIN);
@@ -263,7 +330,7 @@ impl<'p, 'c, 'a, 'w> Search<'p, 'c, 'a, 'w> {
         Ok(state)
     }
 
-    /// Removes the alternatives that do not help, one key at a time and the latest first.
+    /// Removes the optional changes that do not help, one scenario key at a time, starting with the latest key.
     fn pruned(&mut self, mut state: State) -> Result<State, Failed> {
         let key_of = |step: &Step| step.changes.first().filter(|_| !step.is_standard).map(|change| change.setting.key);
         let mut keys: Vec<&str> = state.steps.iter().rev().filter_map(key_of).collect();

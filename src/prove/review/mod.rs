@@ -1,7 +1,7 @@
-//! Applies a scenario's gaps and assumptions to the final verdict.
+//! Applies a scenario's gaps (input that the import cannot simulate) and assumed values to the final verdict.
 //!
 //! [`sim::run`] judges a scenario exactly as written, and so do the runs inside a proof, an advice search and a
-//! comparison. Around them, a review does two things:
+//! comparison. Around those runs, a review does two things:
 //!
 //! - If a violation is caused only by assumed infrastructure, the command simulates benign infrastructure (more
 //!   capacity, or connection draining) instead, and reports that as an assumption.
@@ -21,33 +21,52 @@ use crate::scenario::Scenario;
 use crate::scenario::assumed::{Assumed, Topic};
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::{Reason, Verdict};
-use crate::sim::{self, Finished, InternalError, Outcome, Watch};
+use crate::sim::{self, Finished, InternalError, Needs, Outcome, Watch};
 use crate::world::messages::fact::Fact;
 
-/// The topics whose assumed values may be to blame for a violation.
+/// The kinds of assumed infrastructure value that may be to blame for a violation.
 const INFRASTRUCTURE: [Topic; 3] = [Topic::LoadBalancer, Topic::NodeSize, Topic::NodeCount];
 /// The number of seeds that must pass with more favorable infrastructure, so that different timing alone does not
 /// explain the pass.
 const BENIGN_SEEDS: u64 = 3;
 /// A pod that stays unscheduled for longer than this lacks a node; a scheduler failover is shorter. An estimate.
 const PENDING_MAX: Span = Span::secs(30);
+/// The stage that tests benign infrastructure.
+const BENIGN_STAGE: &str = "testing the assumed infrastructure";
+/// The stage that tests worse values for each topic.
+const WORSE_STAGE: &str = "testing the assumptions";
 
-/// Runs one seed like [`sim::run`], and applies the scenario's gaps and assumptions to the verdict.
+/// Runs one seed like [`sim::run`], and applies the scenario's unsimulated input and assumed values to the verdict.
 ///
-/// A scenario with assumptions takes extra runs, whose number does not depend on the number of workloads.
+/// A scenario with assumed values takes extra runs, whose number does not depend on the number of workloads.
 ///
 /// # Errors
 /// As [`sim::run`].
 pub fn run(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, InternalError> {
+    run_with_progress(plan, seed, watch, &|_, _, _| {})
+}
+
+/// Like [`run`]. Before each run that tests an assumption, calls `stage` with the same arguments as
+/// [`Work::progress`](super::Work::progress).
+///
+/// # Errors
+/// As [`sim::run`].
+pub fn run_with_progress(
+    plan: &Scenario,
+    seed: u64,
+    watch: Watch<'_>,
+    stage: &dyn Fn(&str, u64, u64),
+) -> Result<Finished, InternalError> {
     let mut finished = sim::run(plan, seed, watch)?;
-    let review = Review::after(plan, &finished, watch.stop)?;
+    let monitor = Monitor { watch: Watch { trace: false, ..watch }, stage };
+    let review = Review::after(plan, &finished, monitor)?;
     let basis = review.basis(plan);
     if review.excuse.is_some() {
         finished = sim::run(&basis, seed, watch)?;
     }
     super::findings::add(&mut finished, &basis, plan, watch)?;
     let outcome = &mut finished.outcome;
-    outcome.caveats = review.caveats(&basis, outcome.verdict, watch.stop)?;
+    outcome.caveats = review.caveats(&basis, outcome.verdict, monitor)?;
     outcome.verdict = outcome.caveats.verdict(outcome.verdict);
     if outcome.verdict == Verdict::Undecided {
         let reason = |(law, message): (&str, String)| Reason { law: law.to_owned(), at_s: 0.0, message, cause: vec![] };
@@ -56,12 +75,26 @@ pub fn run(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Finished, Int
     Ok(finished)
 }
 
-/// The scenario with plausible worse values for the assumptions of these topics; `None` if there are none.
+/// The scenario with plausible worse values in place of the assumed values of these topics. `None` if there is no worse
+/// value.
 pub(super) fn with_worse(plan: &Scenario, topics: &[Topic]) -> Option<Scenario> {
     topics.iter().fold(None, |so_far: Option<Scenario>, topic| {
         let worse = variants::worse(so_far.as_ref().unwrap_or(plan), *topic);
         worse.and_then(|variant| variant.plan.ok()).or(so_far)
     })
+}
+
+/// How the runs of a review report their progress and are stopped.
+#[derive(Clone, Copy)]
+pub(super) struct Monitor<'a> {
+    watch: Watch<'a>,
+    stage: &'a dyn Fn(&str, u64, u64),
+}
+
+impl<'a> Monitor<'a> {
+    pub(super) fn new(stop: Option<&'a AtomicBool>, stage: &'a dyn Fn(&str, u64, u64)) -> Monitor<'a> {
+        Monitor { watch: Watch { stop, ..Watch::default() }, stage }
+    }
 }
 
 /// Records which assumed infrastructure values must be replaced before a scenario is evaluated.
@@ -76,7 +109,7 @@ struct Excuse {
     trial: Trial,
 }
 
-/// A run with the less favorable values for one kind of assumption.
+/// A run with the less favorable values for one kind of assumed value.
 struct Trial {
     /// The workloads, client groups or node pools whose values were changed.
     changed: BTreeSet<String>,
@@ -85,30 +118,33 @@ struct Trial {
 }
 
 impl Review {
-    /// A review that replaces nothing.
+    /// Creates a review that keeps all assumed infrastructure values.
     pub(super) const fn unchanged(seed: u64) -> Review {
         Review { seed, excuse: None }
     }
 
-    /// Reviews a scenario on one seed. Simulates nothing unless the scenario assumes infrastructure.
+    /// Checks on one seed whether assumed infrastructure alone causes a violation. Simulates nothing unless the
+    /// scenario assumes infrastructure.
     pub(super) fn new(plan: &Scenario, seed: u64, stop: Option<&AtomicBool>) -> Result<Review, InternalError> {
         let first = match plan.assumed.iter().any(|assumed| INFRASTRUCTURE.contains(&assumed.topic)) {
             true => attempt(plan, seed, Watch { stop, ..Watch::default() })?,
             false => None,
         };
-        first.map_or(Ok(Review::unchanged(seed)), |first| Review::after(plan, &first, stop))
+        first
+            .map_or(Ok(Review::unchanged(seed)), |first| Review::after(plan, &first, Monitor::new(stop, &|_, _, _| {})))
     }
 
-    /// Reviews a scenario on the seed of a run that has finished.
-    fn after(plan: &Scenario, first: &Finished, stop: Option<&AtomicBool>) -> Result<Review, InternalError> {
-        let seed = first.outcome.seed;
+    /// Checks whether assumed infrastructure alone caused a violation in the finished run `first`, starting with its
+    /// seed.
+    fn after(plan: &Scenario, first: &Finished, monitor: Monitor<'_>) -> Result<Review, InternalError> {
+        let (seed, stop) = (first.outcome.seed, monitor.watch.stop);
         let suspects = if first.outcome.verdict == Verdict::Refuted { suspects(plan, first, stop)? } else { vec![] };
         let together = (suspects.len() > 1).then_some(suspects.as_slice());
         for topics in suspects.chunks(1).chain(together) {
             let Some(variants::Variant { plan: Ok(benign), changed }) = variants::benign(plan, topics) else {
                 continue;
             };
-            if always_holds(&benign, seed, stop)? {
+            if always_holds(&benign, seed, monitor)? {
                 let trial = Trial { changed, outcome: Some(first.outcome.clone()) };
                 return Ok(Review { seed, excuse: Some(Excuse { topics: topics.to_vec(), trial }) });
             }
@@ -116,31 +152,36 @@ impl Review {
         Ok(Review::unchanged(seed))
     }
 
-    /// Whether the review replaces assumed infrastructure.
+    /// Whether more favorable infrastructure is simulated in place of the assumed infrastructure.
     pub(super) const fn replaces_infrastructure(&self) -> bool {
         self.excuse.is_some()
     }
 
-    /// The scenario to simulate in place of `plan`.
+    /// The scenario to simulate: `plan`, with more favorable infrastructure if the assumed values alone cause a
+    /// violation.
     pub(super) fn basis<'p>(&self, plan: &'p Scenario) -> Cow<'p, Scenario> {
         let benign = self.excuse.as_ref().and_then(|excuse| variants::benign(plan, &excuse.topics)?.plan.ok());
         benign.map_or(Cow::Borrowed(plan), Cow::Owned)
     }
 
-    /// Lists the gaps and assumptions of `basis`, and tests the assumptions if the `simulated` verdict is `holds`.
+    /// Lists the unsimulated input and assumed values of `basis`. If the `simulated` verdict is `holds`, also tests
+    /// whether worse values would change that verdict.
     pub(super) fn caveats(
         &self,
         basis: &Scenario,
         simulated: Verdict,
-        stop: Option<&AtomicBool>,
+        monitor: Monitor<'_>,
     ) -> Result<Caveats, InternalError> {
         let mut assumptions = Vec::new();
-        for entries in basis.assumed.chunk_by(|one, next| one.topic == next.topic) {
+        let topics = basis.assumed.chunk_by(|one, next| one.topic == next.topic);
+        let total = topics.clone().count() as u64;
+        for (done, entries) in (0..).zip(topics) {
             let topic = entries[0].topic;
             if let Some(excuse) = self.excuse.as_ref().filter(|excuse| excuse.topics.contains(&topic)) {
                 assumptions.extend(entries.iter().map(|assumed| excuse.trial.assumption(basis, assumed, true)));
             } else if simulated == Verdict::Holds {
-                let trial = Trial::of_worse(basis, topic, self.seed, stop)?;
+                (monitor.stage)(WORSE_STAGE, done, total);
+                let trial = Trial::of_worse(basis, topic, self.seed, monitor.watch)?;
                 assumptions.extend(entries.iter().map(|assumed| trial.assumption(basis, assumed, false)));
             } else {
                 assumptions.extend(entries.iter().map(untested));
@@ -155,19 +196,19 @@ impl Review {
 }
 
 impl Trial {
-    fn of_worse(plan: &Scenario, topic: Topic, seed: u64, stop: Option<&AtomicBool>) -> Result<Trial, InternalError> {
+    fn of_worse(plan: &Scenario, topic: Topic, seed: u64, watch: Watch<'_>) -> Result<Trial, InternalError> {
         let Some(worse) = variants::worse(plan, topic) else {
             return Ok(Trial { changed: BTreeSet::new(), outcome: None });
         };
         let finished = match &worse.plan {
-            Ok(plan) => attempt(plan, seed, Watch { stop, ..Watch::default() })?,
+            Ok(plan) => attempt(plan, seed, watch)?,
             Err(_) => None,
         };
         Ok(Trial { changed: worse.changed, outcome: finished.map(|finished| finished.outcome) })
     }
 
-    /// Describes one assumption with the result of this run. Harm is attributed to the changed workloads that suffer
-    /// it. If none does, any changed value may be the cause.
+    /// Describes one assumed value with the result of this run. Harm is attributed to the changed workloads that suffer
+    /// it. If no changed workload does, any changed value may be the cause.
     fn assumption(&self, plan: &Scenario, assumed: &Assumed, is_benign: bool) -> Assumption {
         let harmless = || Assumption { flips_verdict: Some(false), ..untested(assumed) };
         let mut subjects: Vec<&String> = assumed.of.iter().filter(|name| self.changed.contains(*name)).collect();
@@ -221,16 +262,17 @@ fn untested(assumed: &Assumed) -> Assumption {
 /// Runs a generated scenario, whose failure must not discard the user's verdict. Returns `None` if it cannot be
 /// simulated, and an error only if it was cancelled.
 fn attempt(plan: &Scenario, seed: u64, watch: Watch<'_>) -> Result<Option<Finished>, InternalError> {
-    match sim::run(plan, seed, watch) {
+    match sim::run_for(Needs::Totals, plan, seed, watch) {
         Ok(finished) => Ok(Some(finished)),
         Err(stopped @ InternalError::Stopped { .. }) => Err(stopped),
         Err(InternalError::NeverHealthy(_) | InternalError::Broken { .. }) => Ok(None),
     }
 }
 
-fn always_holds(plan: &Scenario, first_seed: u64, stop: Option<&AtomicBool>) -> Result<bool, InternalError> {
-    for seed in (0..BENIGN_SEEDS).map(|offset| first_seed.wrapping_add(offset)) {
-        let finished = attempt(plan, seed, Watch { stop, ..Watch::default() })?;
+fn always_holds(plan: &Scenario, first_seed: u64, monitor: Monitor<'_>) -> Result<bool, InternalError> {
+    for done in 0..BENIGN_SEEDS {
+        (monitor.stage)(BENIGN_STAGE, done, BENIGN_SEEDS);
+        let finished = attempt(plan, first_seed.wrapping_add(done), monitor.watch)?;
         if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
             return Ok(false);
         }
@@ -238,8 +280,8 @@ fn always_holds(plan: &Scenario, first_seed: u64, stop: Option<&AtomicBool>) -> 
     Ok(true)
 }
 
-/// The assumed infrastructure that may have caused the violation in `run`. Nodes are suspects only if a pod lacked
-/// one: otherwise more nodes would merely change the order of evictions, and could hide a flaw of the workload.
+/// The assumed infrastructure that may have caused the violation in `run`. Nodes are suspects only if a pod lacked a
+/// node: otherwise more nodes would merely change the order of evictions, and could hide a problem of the workload.
 fn suspects(plan: &Scenario, run: &Finished, stop: Option<&AtomicBool>) -> Result<Vec<Topic>, InternalError> {
     let mut suspects = INFRASTRUCTURE.to_vec();
     suspects.retain(|topic| plan.assumed.iter().any(|assumed| assumed.topic == *topic));
