@@ -53,15 +53,19 @@ pub(crate) struct KeptPlan {
     /// The name for a scenario without a `name` key. Adding that key to the TOML would change the scenario's hash.
     name: String,
     toml: String,
+    /// The `FILE:LINE` of each workload in the original input. Empty in shards of earlier releases.
+    #[serde(default)]
+    locations: BTreeMap<String, String>,
 }
 
 impl KeptPlan {
     fn of(plan: &Scenario) -> KeptPlan {
-        KeptPlan { name: plan.name.clone(), toml: printed::document(&plan.table) }
+        KeptPlan { name: plan.name.clone(), toml: printed::document(&plan.table), locations: plan.locations() }
     }
 
     pub(crate) fn read(&self) -> Result<Scenario, Refused> {
-        scenario::parse(&format!("{}.toml", self.name), &self.toml, &[], None)
+        let plan = scenario::parse(&format!("{}.toml", self.name), &self.toml, &[], None)?;
+        Ok(plan.with_locations(self.locations.clone()))
     }
 }
 

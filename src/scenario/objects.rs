@@ -87,6 +87,11 @@ impl Scenario {
         self
     }
 
+    /// The `FILE:LINE` that findings give for each workload, by workload name.
+    pub fn locations(&self) -> BTreeMap<String, String> {
+        self.spec.apps.entries().filter_map(|(id, app)| Some((app.name.clone(), self.location(id)?))).collect()
+    }
+
     /// The Kubernetes object that a workload stands for.
     pub(crate) fn object(&self, app: AppId) -> &ObjectName {
         &self.objects[app]

@@ -79,7 +79,10 @@ fn proofs_that_accept_at_the_same_time_keep_what_the_others_have_accepted() {
         }
     });
     let kept = std::fs::read_to_string(home.path().join("base.json")).expect("it is there");
-    assert_eq!(kept.matches("plan-").count(), 6, "{kept}");
+    let kept: serde_json::Value = serde_json::from_str(&kept).expect("valid JSON");
+    for key in ["plans", "flaws", "residual_risks"] {
+        assert_eq!(kept[key].as_object().map(serde_json::Map::len), Some(6), "{kept}");
+    }
 }
 
 #[test]
