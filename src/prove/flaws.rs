@@ -102,7 +102,7 @@ pub(super) fn explain(
     problems: &[Option<Problem>],
     work: Option<&Work<'_>>,
 ) -> Result<(), Failed> {
-    let mut tester = work.map(|work| Tester { plan, ask, work, results: BTreeMap::new() });
+    let mut tester = work.map(|work| Tester { plan, ask, work, results: BTreeMap::new(), quorum_fix: None });
     for (index, (flaw, problem)) in flaws.iter_mut().zip(problems).enumerate() {
         let Some((problem, cause)) = problem.as_ref().and_then(|it| Some((it, it.causes.first()?.description())))
         else {
@@ -128,13 +128,17 @@ struct Tester<'a, 'w> {
     /// The flaws (avoidable harm from faults) that remain, by `--set` arguments, fault kind and
     /// [`Risk::needs_sampling`]. `None` if the scenario fails without faults.
     results: BTreeMap<(Vec<String>, &'static str, bool), Option<Vec<Risk>>>,
+    /// The tested changes that keep etcd's quorum, and the scenario with them.
+    quorum_fix: Option<(Vec<Change>, Scenario)>,
 }
 
 impl Tester<'_, '_> {
     fn fix(&mut self, flaw: &Risk, problem: &Problem) -> Result<Option<Fix>, Failed> {
         let Some(kind) = worst_kind(flaw, self.ask) else { return Ok(None) };
-        let (document, mut changes) = (scenario::document(self.plan), Vec::<Change>::new());
-        let mut changed = self.plan.clone();
+        let document = scenario::document(self.plan);
+        // No change to a workload outlasts a loss of quorum, so its fix builds on the control plane's.
+        let base = self.quorum_fix.clone().filter(|_| flaw.control_plane);
+        let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.plan.clone()));
         for _ in 0..STEPS_MAX {
             let remedy = Survey::new(&changed).remedy(problem.subject.workload(), &problem.causes);
             let Some(step) = std::iter::once(remedy.standard).chain(remedy.alternatives).find(|it| !it.is_empty())
@@ -173,7 +177,11 @@ impl Tester<'_, '_> {
                     == (&flaw.example.invariant, &flaw.example.workload, flaw.control_plane)
             };
             if !remaining.iter().any(is_same) {
-                return Ok(Some(Fix { description: remedies::summary(&changes), set, tested: true }));
+                let description = remedies::summary(&changes);
+                if flaw.example.invariant == laws::ETCD_QUORUM {
+                    self.quorum_fix = Some((changes, changed));
+                }
+                return Ok(Some(Fix { description, set, tested: true }));
             }
         }
         Ok(None)

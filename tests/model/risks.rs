@@ -47,7 +47,7 @@ fn a_node_failure_during_a_leader_failover_is_a_residual_risk_unless_limits_are_
     assert_eq!(read(&stored), None);
     assert!(read(&stored.replace("unavoidable/node-power-off", "other")).is_some());
 
-    let limit = format!("objective.faults.1.max_exposed='{}s'", risk.worst.harm_s as u64 - 1);
+    let limit = format!("objective.faults.1.max_exposed='{}s'", risk.worst.control_s.unwrap() as u64 + 21);
     for set in ["strict=true", &limit] {
         assert_eq!(proved(&tolerant("kubeadm", &[set]), &ask).verdict, Verdict::Refuted, "{set}");
     }
@@ -79,7 +79,7 @@ fn a_drain_is_never_excused_even_after_a_surge_has_replaced_the_control_plane() 
 #[test]
 fn an_api_outage_is_not_excused_as_a_failover() {
     let plan = tolerant("kops", &["cluster.control_plane={replicas=1}", "objective.quorum_breaks='any'"]);
-    let proof = proved(&plan, &asked("pod-crash"));
+    let proof = proved(&plan, &asked("memory-kill"));
     assert!(proof.risks.flaws.iter().any(|flaw| flaw.id == "time-at-risk/web"), "{:#?}", proof.risks);
 }
 
@@ -119,7 +119,8 @@ fn advice_with_one_fault_adds_control_plane_nodes() {
 
 #[test]
 fn kubelets_on_a_failed_api_server_are_a_flaw_of_the_load_balancer_and_not_of_the_replica_count() {
-    let plan = tolerant("kubeadm", &["cluster.control_plane.load_balancer='elb-classic'"]);
+    let sets = ["cluster.control_plane.load_balancer='elb-classic'", "cluster.version={from='1.34.3',to='1.35.1'}"];
+    let plan = tolerant("kubeadm", &sets);
     let proof = proved(&plan, &Ask { bound: 0.01, ..asked("etcd-corrupt-data") });
     let flaw = &proof.risks.flaws[0];
     assert_eq!((&*flaw.id, flaw.cause), ("total-outage/web/control-plane", Some("stranded-kubelets")));

@@ -460,3 +460,12 @@ fn pods_whose_disks_stay_in_their_zone_wait_there_one_at_a_time() {
         assert_eq!((outcome.pods.min_ready["db"], outcome.pdb_violations), (2, 0), "seed {}", outcome.seed);
     }
 }
+
+#[test]
+fn the_fault_tolerant_scenario_always_has_a_spare_pod_and_a_spare_etcd_member() {
+    for outcome in outcomes("fault-tolerant", &[]) {
+        assert_eq!((outcome.verdict, outcome.pods.min_ready["web"]), (Verdict::Holds, 2));
+    }
+    let stop = "fault=[{kind='etcd-member-stop',target='master-5',at='10s',lasting='10m'}]";
+    assert!(outcomes("fault-tolerant", &[stop]).iter().all(|outcome| !broken(outcome).contains("etcd-quorum")));
+}

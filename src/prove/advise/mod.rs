@@ -145,6 +145,9 @@ impl Search<'_, '_, '_, '_> {
                 return Ok((state, confirmed));
             }
             resumptions += 1;
+            // With few seeds, fixing only the workloads that they hit would leave no unused seed to confirm the result.
+            self.fixes_peers |=
+                all.len() <= 2 * SEEDS_PER_BATCH && self.trials.cost_per_run() > SHORT_RUN / FIRST_SEEDS;
             self.seeds.extend(new_seeds);
             *unchanged = self.unchanged()?;
             state = self.evaluate(state.steps, &state.blockers)?.unwrap_or_else(|| unchanged.clone());

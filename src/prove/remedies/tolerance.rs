@@ -11,9 +11,9 @@ use crate::world::spec::{HealthCheck, OnDown, Spread};
 const CONTROL_PLANE_NODES: u32 = 5;
 /// The fewest replicas that leave one serving if one is drained and another fails.
 const REPLICAS: u32 = 3;
-/// The preStop sleeps to try, in seconds. They outlast a leader failover (about 25 s), then the detection of a dead API
-/// server connection (45 s), then both delays together.
-const SLEEPS_S: [u64; 3] = [30, 60, 90];
+/// The preStop sleeps to try, in seconds. The first outlasts a leader failover (about 25 s) or the detection of a dead API
+/// server connection (45 s), and the second both delays together.
+const SLEEPS_S: [u64; 2] = [60, 90];
 
 impl Survey<'_> {
     /// The remedy for etcd losing quorum when a member fails during the upgrade.
